@@ -9,19 +9,8 @@ import PackageDescription
     import Darwin
 #endif
 
-// Modules by layer, lowest first. A module is in `Sources/<layer>/<module>`, or in `Sources/<layer>` if it is the layer's only one.
-//
-// A module may import only what its row lists, from its own layer or a lower one. CI checks the first with
-// `--explicit-target-dependency-import-check error`, and this manifest checks the second.
+// Each row of the two tables is a directory of `Sources` or `Tests`, and `uses` lists exactly what it imports.
 // `MODULES=Records,CommitLog swift test` builds and tests only those modules and their dependencies.
-
-enum Layer: String, CaseIterable {
-    case base = "Base", protocols = "Protocol", storage = "Storage", machines = "Machines", client = "Client", broker = "Broker"
-    case host = "Host", simulation = "Simulation", programs = "Programs"
-
-    /// `simulate` runs the simulator, which runs the code of the commands.
-    var height: Int { Self.allCases.firstIndex(of: self == .simulation ? .programs : self)! }
-}
 
 enum Kind { case library, c, cxx(links: String), system(pkgConfig: String, apt: String), program }
 
@@ -49,216 +38,178 @@ enum Optimization {
     }
 }
 
-struct Module {
-    let layer: Layer
-    let name: String
-    var kind = Kind.library
-    var optimization = Optimization.speed
-    var uses: [String] = []
-    var packages: [String] = []
-    var exclude: [String] = []
-
-    /// The library's name differs from the program's only in case, which some file systems ignore.
-    var directory: String { name == "Needletail" ? "Library" : name }
-    var path: String { modules.count { $0.layer == layer } == 1 ? "Sources/\(name)" : "Sources/\(layer.rawValue)/\(directory)" }
-}
-
-/// What every module with request handlers uses.
-let handling = ["Vocabulary", "Metadata", "Wire", "Messages", "Partitions", "Loops", "Requests"]
-let coordinating = ["Coordinators", "Records", "CommitLog", "Replication", "CoordinatorRuntime"]
-/// These do not depend on each other, so they compile in parallel.
-let apis = ["DataAPIs", "GroupAPIs", "ShareAPIs", "TransactionAPIs", "ClusterAPIs", "AdminAPIs", "SecurityAPIs", "ClientAPIs"]
-
 /// The library's products. Only an application that uses one of the last two compiles its dependency.
 let libraries = ["Needletail", "NeedletailLifecycle", "NeedletailMetrics"]
 
-/// What every module with commands uses.
-let commanding = ["Vocabulary", "JSONValues", "Wire", "Messages", "Records", "Metadata", "Client", "TLS", "Server", "Admin", "ClientSessions", "ClientRuntime"]
+struct Module {
+    let path: String
+    let name: String
+    let kind: Kind
+    let optimization: Optimization
+    /// Files and directories that are not compiled.
+    let data: [String]
+    let uses: [String]
 
-let modules: [Module] = [
-    Module(layer: .base, name: "Vocabulary"),
-    Module(layer: .base, name: "CChecksums", kind: .c),
-    Module(layer: .base, name: "CSystemCalls", kind: .c),
-    Module(layer: .base, name: "SystemCalls", uses: ["CSystemCalls"]),
-    Module(layer: .base, name: "CLinux", kind: .c, uses: ["CSystemCalls"]),
-    Module(layer: .base, name: "CCommit", kind: .c),
-    Module(layer: .base, name: "CVersion", kind: .c, uses: ["CCommit"]),
-    Module(layer: .base, name: "CCrypto", kind: .system(pkgConfig: "libcrypto", apt: "libssl-dev")),
-    Module(layer: .base, name: "CEvent", kind: .system(pkgConfig: "libevent_extra", apt: "libevent-dev")),
-    Module(layer: .base, name: "CJansson", kind: .system(pkgConfig: "jansson", apt: "libjansson-dev")),
-    Module(layer: .base, name: "CExpat", kind: .system(pkgConfig: "expat", apt: "libexpat1-dev")),
-    Module(layer: .base, name: "Ports"),
-    Module(layer: .base, name: "JSONValues", uses: ["Vocabulary", "CJansson"]),
-    Module(layer: .base, name: "Cryptography", optimization: .size, uses: ["Vocabulary", "CCrypto"]),
-
-    Module(layer: .protocols, name: "CZlib", kind: .system(pkgConfig: "zlib", apt: "zlib1g-dev")),
-    Module(layer: .protocols, name: "CLZ4", kind: .system(pkgConfig: "liblz4", apt: "liblz4-dev")),
-    Module(layer: .protocols, name: "CZstd", kind: .system(pkgConfig: "libzstd", apt: "libzstd-dev")),
-    Module(layer: .protocols, name: "CSnappy", kind: .system(pkgConfig: "snappy", apt: "libsnappy-dev")),
-    Module(layer: .protocols, name: "Wire", uses: ["Vocabulary"]),
-    Module(layer: .protocols, name: "ZooKeeper", uses: ["Vocabulary", "Wire"]),
-    Module(layer: .protocols, name: "Messages", optimization: .size, uses: ["Vocabulary", "Wire"], exclude: ["Schemas"]),
-    Module(layer: .protocols, name: "UnusedMessages", optimization: .off, uses: ["Vocabulary", "Wire", "Messages"]),
-    Module(layer: .protocols, name: "Records", uses: ["Vocabulary", "Wire", "CChecksums", "CZlib", "CLZ4", "CZstd", "CSnappy"]),
-
-    Module(layer: .storage, name: "SimulatedDisk", uses: ["Vocabulary", "Ports"]),
-    Module(layer: .storage, name: "Journal", uses: ["Vocabulary", "Records", "Ports"]),
-    Module(layer: .storage, name: "CommitLog", uses: ["Vocabulary", "CChecksums", "Wire", "Records", "Ports", "Journal"]),
-
-    Module(layer: .machines, name: "Consensus", uses: ["Vocabulary"]),
-    Module(layer: .machines, name: "Coordination", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
-    Module(layer: .machines, name: "Metadata", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
-    Module(layer: .machines, name: "CRegex", kind: .cxx(links: "re2")),
-    Module(layer: .machines, name: "Authentication", optimization: .size, uses: ["Vocabulary", "Cryptography"]),
-    Module(layer: .machines, name: "Principals", optimization: .cold, uses: ["Vocabulary", "Cryptography", "Authentication", "JSONValues", "CRegex"]),
-    Module(layer: .machines, name: "Schemas", uses: ["SchemaModel", "AvroSchemas", "JSONSchemas", "ProtobufSchemas"]),
-    Module(layer: .machines, name: "SchemaRegistry", uses: ["Vocabulary", "JSONValues", "Cryptography", "Messages", "SchemaModel", "Schemas"], packages: ["HashTreeCollections"]),
-    Module(layer: .machines, name: "Coordinators", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "CRegex"], packages: ["HeapModule"]),
-    Module(layer: .machines, name: "Groups", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
-    Module(layer: .machines, name: "Shares", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections", "HeapModule"]),
-    Module(layer: .machines, name: "Transactions", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
-
-    Module(layer: .machines, name: "CProtobuf", kind: .cxx(links: "protobuf")),
-    Module(layer: .machines, name: "ProtobufSchemas", optimization: .size, uses: ["Vocabulary", "SchemaModel", "CProtobuf"]),
-    Module(layer: .machines, name: "SchemaModel"),
-    Module(layer: .machines, name: "AvroSchemas", uses: ["Vocabulary", "JSONValues", "SchemaModel"]),
-    Module(layer: .machines, name: "CBacktracking", kind: .cxx(links: "pcre2-32")),
-    Module(layer: .machines, name: "JSONSchemas", uses: ["Vocabulary", "JSONValues", "SchemaModel", "CRegex", "CBacktracking"]),
-    Module(layer: .machines, name: "Telemetry", optimization: .cold, uses: ["Vocabulary", "JSONValues", "Messages", "Records", "Metadata", "Coordinators", "ProtobufSchemas"],
-         packages: ["HashTreeCollections", "HeapModule"]),
-
-    Module(layer: .client, name: "Client", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper", "Cryptography", "Authentication"]),
-
-    Module(layer: .broker, name: "ZnodeArchive", optimization: .size, uses: ["Vocabulary", "Coordination", "CZlib", "CSnappy"]),
-    Module(layer: .broker, name: "RemoteLog", optimization: .size, uses: ["Vocabulary", "Metadata", "Ports", "Records", "CommitLog"], packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Partitions", uses: ["RemoteLog", "Vocabulary", "Metadata", "Ports", "Records", "Journal", "CommitLog"],
-         packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Loops", uses: ["Principals", "RemoteLog", "Vocabulary", "Cryptography", "Authentication", "Coordination", "Metadata", "Coordinators", "Wire", "Messages", "Ports", "CommitLog", "Partitions"],
-         packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Quorum", optimization: .size, uses: ["Vocabulary", "Cryptography", "Authentication", "Consensus", "Coordination", "Metadata", "Wire", "Messages", "Records", "Ports",
-                                "CommitLog", "Partitions", "Loops"],
-         packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Znodes", uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "ZooKeeper", "CCrypto", "Cryptography", "Authentication", "Partitions", "Loops", "Quorum"],
-         packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Upkeep", optimization: .size, uses: ["Coordination", "Cryptography", "ZnodeArchive", "RemoteLog", "Vocabulary", "Metadata", "Records", "Ports", "Journal", "CommitLog", "Partitions", "Loops"],
-         packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Requests", uses: ["Vocabulary", "Cryptography", "Authentication", "Metadata", "Wire", "Messages", "Ports", "Client", "Partitions", "Loops"],
-         packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Replication", uses: handling + ["RemoteLog", "Ports", "Journal", "CommitLog", "Client", "Records"], packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "CoordinatorRuntime", optimization: .size, uses: handling + ["Coordinators", "Records", "CommitLog", "Replication"]),
-    Module(layer: .broker, name: "SchemaAPIs", uses: handling + ["SchemaModel", "Schemas", "SchemaRegistry", "Cryptography", "Records", "CommitLog", "Client", "Replication"],
-         packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "DataAPIs", uses: handling + ["RemoteLog", "Coordinators", "Records", "Ports", "CommitLog", "Client", "Replication", "SchemaAPIs"],
-         packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "GroupAPIs", optimization: .size, uses: handling + coordinating + ["RemoteLog", "Groups", "Shares", "Client"], packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "ShareAPIs", optimization: .size, uses: handling + coordinating + ["RemoteLog", "Ports", "Client", "Shares"], packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "TransactionAPIs", optimization: .size, uses: handling + coordinating + ["Transactions"], packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "ClusterAPIs", optimization: .size, uses: handling + ["Ports"], packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "AdminAPIs", optimization: .off, uses: handling + ["CommitLog", "Consensus", "Quorum", "Upkeep", "Telemetry"], packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "SecurityAPIs", optimization: .off, uses: handling + ["Cryptography", "Authentication", "Upkeep"], packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "ClientAPIs", optimization: .off, uses: handling + ["Records", "Telemetry"]),
-    Module(layer: .broker, name: "Broker", optimization: .size,
-         uses: handling + apis + ["Consensus", "Coordination", "Groups", "Shares", "Transactions", "Ports", "Journal", "CommitLog", "Quorum", "Znodes", "Upkeep", "Replication", "CoordinatorRuntime", "SchemaAPIs"]),
-
-    Module(layer: .host, name: "Platform", optimization: .size, uses: ["Vocabulary", "SystemCalls"], packages: ["Logging"]),
-    Module(layer: .host, name: "CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
-    Module(layer: .host, name: "TLS", optimization: .size, uses: ["Vocabulary", "SystemCalls", "CCrypto", "CSSL"]),
-    Module(layer: .host, name: "HTTPClients", optimization: .size, uses: ["Vocabulary", "Platform", "TLS"]),
-    Module(layer: .host, name: "ObjectStores", optimization: .size, uses: ["Vocabulary", "Ports", "Cryptography", "CLinux", "CExpat", "JSONValues", "HTTPClients", "Platform", "TLS"]),
-    Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Platform", "TLS", "Metadata", "Ports", "Messages", "Partitions", "Loops", "Upkeep", "Broker", "Telemetry"],
-         packages: ["Logging"]),
-    Module(layer: .host, name: "HTTPServing", uses: ["Vocabulary", "CEvent", "Platform", "TLS", "Host"]),
-    Module(layer: .host, name: "Server", optimization: .off,
-         uses: ["Principals", "ObjectStores", "RemoteLog", "Vocabulary", "CLinux", "CSSL", "TLS", "Cryptography", "Authentication", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Platform", "Host", "JSONValues", "HTTPClients", "HTTPServing", "ClientAPIs", "Telemetry"],
-         packages: ["Logging"]),
-
-    Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "RemoteLog", "Partitions", "Loops", "Quorum", "Upkeep", "Broker", "Wire", "Messages",
-                                    "ZooKeeper", "Consensus", "Coordination", "Metadata", "Cryptography", "Authentication", "JSONValues", "Client", "Admin", "PlacementAdmin", "BackupAdmin", "MirrorCopy", "MirrorTool", "Coordinators", "ClientSessions"],
-         packages: ["HashTreeCollections"]),
-
-    Module(layer: .programs, name: "CSingleThread", kind: .c),
-    Module(layer: .programs, name: "simulate", kind: .program, optimization: .off, uses: ["Vocabulary", "Simulation", "CSingleThread"], packages: ["ArgumentParser"]),
-    Module(layer: .programs, name: "Admin", optimization: .off, uses: ["Vocabulary", "Wire", "Messages", "Records", "Client"]),
-    Module(layer: .programs, name: "PlacementAdmin", optimization: .off, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Client", "Admin"]),
-    Module(layer: .programs, name: "SecurityAdmin", optimization: .off, uses: ["Vocabulary", "Messages", "Metadata", "Cryptography", "Authentication", "Client", "Admin"]),
-    Module(layer: .programs, name: "ClientSessions", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Admin"]),
-    Module(layer: .programs, name: "ClientSockets", uses: ["Vocabulary", "SystemCalls", "Client", "Admin", "Platform", "TLS"]),
-    Module(layer: .programs, name: "ClientRuntime", uses: ["ClientSessions", "ClientSockets", "Admin", "Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS", "CJansson", "JSONValues"]),
-    Module(layer: .programs, name: "SchemaClient", optimization: .size,
-         uses: ["Vocabulary", "JSONValues", "Wire", "Messages", "Records", "SchemaModel", "Schemas", "SchemaRegistry", "Client", "Admin", "ClientRuntime"]),
-    Module(layer: .programs, name: "MirrorCopy", uses: ["Vocabulary", "Wire", "Messages", "Records", "Client", "Admin"]),
-    Module(layer: .programs, name: "BackupAdmin", optimization: .off, uses: ["Vocabulary", "Wire", "Messages", "Records", "Metadata", "Client", "Admin", "Schemas", "SchemaRegistry", "SchemaClient"]),
-    Module(layer: .programs, name: "BenchLoad", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS", "JSONValues", "ClientRuntime"],
-         packages: ["Histogram"]),
-    Module(layer: .programs, name: "Needletail",
-         uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper", "Authentication", "Client", "Platform", "TLS", "Admin", "ClientSessions", "ClientSockets"],
-         packages: ["Logging"]),
-    Module(layer: .programs, name: "NeedletailLifecycle", uses: ["Needletail"], packages: ["ServiceLifecycle"]),
-    Module(layer: .programs, name: "NeedletailMetrics", uses: ["Needletail"], packages: ["CoreMetrics"]),
-    Module(layer: .programs, name: "CAssets", kind: .c, exclude: ["console", "report", "openapi.json"]),
-    Module(layer: .programs, name: "CSearch", kind: .c),
-    Module(layer: .programs, name: "WebConsole", optimization: .size,
-         uses: ["Vocabulary", "CLinux", "CVersion", "JSONValues", "HTTPServing", "CAssets", "CSearch", "Cryptography", "Wire", "Messages", "Records", "Coordination", "Metadata",
-                "Client", "Partitions", "Loops", "Platform", "Host", "Server", "Admin", "SecurityAdmin", "PlacementAdmin", "Authentication", "ClientRuntime", "SchemaAPIs", "SchemaRegistry", "SchemaClient", "SchemaModel", "Schemas", "Telemetry"],
-         packages: ["HashTreeCollections"]),
-    Module(layer: .programs, name: "CommandSupport", optimization: .off, uses: commanding + ["ZooKeeper", "Authentication", "Cryptography", "SecurityAdmin"], packages: ["ArgumentParser"]),
-    Module(layer: .programs, name: "MirrorTool", optimization: .off, uses: commanding + ["CommandSupport", "MirrorCopy", "Coordinators", "HTTPServing", "Host", "Platform", "SecurityAdmin", "Schemas", "SchemaRegistry", "SchemaClient"], packages: ["ArgumentParser"]),
-    Module(layer: .programs, name: "BenchTool", optimization: .off, uses: commanding + ["CommandSupport", "BenchLoad", "Authentication", "CAssets", "CJansson", "CLinux", "CVersion", "Cryptography", "Platform", "ZooKeeper"], packages: ["ArgumentParser"]),
-    Module(layer: .programs, name: "QueueTool", optimization: .cold, uses: commanding + ["CommandSupport", "CLinux"], packages: ["ArgumentParser"]),
-    Module(layer: .programs, name: "SchemaTool", optimization: .off, uses: commanding + ["CommandSupport", "SchemaClient", "SchemaModel", "Schemas"], packages: ["ArgumentParser"]),
-    Module(layer: .programs, name: "needletail", kind: .program, optimization: .off,
-         uses: ["Vocabulary", "CLinux", "CVersion", "CJansson", "CAssets", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
-                "Metadata", "Coordinators", "Loops", "Quorum", "Broker", "Platform", "Host", "Server", "Admin", "SecurityAdmin", "PlacementAdmin", "BackupAdmin", "RemoteLog", "ClientRuntime", "Coordination", "ZnodeArchive", "WebConsole", "TLS", "Cryptography", "Authentication", "JSONValues", "HTTPClients", "HTTPServing", "CommandSupport", "MirrorTool", "BenchTool", "QueueTool", "SchemaTool", "Telemetry", "Principals", "ClientSessions"],
-         packages: ["ArgumentParser", "Logging"]),
-    Module(layer: .programs, name: "SchemaGenerator", optimization: .off),
-    Module(layer: .programs, name: "schemagen", kind: .program, optimization: .off, uses: ["SchemaGenerator"]),
-]
-
-for module in modules {
-    for name in module.uses {
-        guard let used = modules.first(where: { $0.name == name }) else { fatalError("\(module.name) uses \(name), which is not a module") }
-        guard used.layer.height <= module.layer.height else {
-            fatalError("\(module.name) is in layer \(module.layer.rawValue) and may not use \(name) from a higher layer")
-        }
+    init(_ path: String, kind: Kind = .library, optimize: Optimization = .speed, data: String = "", uses: String = "") {
+        (self.path, self.kind, optimization) = (path, kind, optimize)
+        name = String(path.split(separator: "/").last!)
+        self.data = data.split(separator: " ").map(String.init)
+        self.uses = uses.split(separator: " ").map(String.init)
     }
+
+    var isProgram: Bool { if case .program = kind { true } else { false } }
+    var isSwiftLibrary: Bool { if case .library = kind { true } else { false } }
+
+    /// SwiftPM needs target names that are unique among all packages of an application, so ours have a prefix.
+    /// The sources import the short name, through `-module-alias` or a module map.
+    var targetName: String { isProgram || name.hasPrefix("Needletail") ? name : "Needletail" + name }
 }
 
-/// Test targets: `<Module>Tests` depends on what its row lists and on the packages of its module.
-let tests: [(name: String, uses: [String])] = [
-    ("VocabularyTests", ["Vocabulary"]),
-    ("JSONValuesTests", ["JSONValues", "Vocabulary"]),
-    ("ConsensusTests", ["Consensus", "Vocabulary"]),
-    ("CoordinationTests", ["Coordination", "Vocabulary"]),
-    ("ZooKeeperTests", ["ZooKeeper", "Wire", "Vocabulary"]),
-    ("AuthenticationTests", ["Authentication", "Principals", "Cryptography", "Vocabulary", "JSONValues"]),
-    ("AvroSchemasTests", ["AvroSchemas", "SchemaModel", "Vocabulary"]),
-    ("SchemaRegistryTests", ["SchemaRegistry", "Schemas", "JSONValues", "Messages", "Vocabulary"]),
-    ("MetadataTests", ["Metadata", "Vocabulary"]),
-    ("JSONSchemasTests", ["JSONSchemas", "SchemaModel", "Vocabulary"]),
-    ("TransactionsTests", ["Transactions", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
-    ("GroupsTests", ["Groups", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
-    ("SharesTests", ["Shares", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
-    ("ProtobufSchemasTests", ["ProtobufSchemas", "SchemaModel", "Vocabulary"]),
-    ("TelemetryTests", ["Telemetry", "ProtobufSchemas", "Messages", "Vocabulary"]),
-    ("WireTests", ["Wire", "Messages", "UnusedMessages", "Vocabulary"]),
-    ("GoldenTests", ["Messages", "UnusedMessages", "Wire", "Records", "Vocabulary", "CChecksums"]),
-    ("SchemaGeneratorTests", ["SchemaGenerator"]),
-    ("RecordsTests", ["Records", "Wire", "CChecksums", "Vocabulary"]),
-    ("JournalTests", ["Journal", "SimulatedDisk", "Ports", "Vocabulary"]),
-    ("CommitLogTests", ["CommitLog", "Journal", "SimulatedDisk", "Ports", "Records", "Wire", "Vocabulary"]),
-    ("ClientTests", ["Client", "Cryptography", "Authentication", "Admin", "Messages", "Records", "ZooKeeper", "Wire", "Vocabulary", "MirrorCopy", "BenchLoad", "ClientSessions"]),
-    ("BrokerTests", apis + ["Principals", "RemoteLog", "UnusedMessages", "Cryptography", "Authentication", "Partitions", "Loops", "Quorum", "Znodes", "Requests", "Replication", "CoordinatorRuntime", "Groups", "Shares", "Transactions", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
-                     "Coordinators", "Records", "Wire", "ZooKeeper", "Vocabulary"]),
-    ("SimulationTests", ["Simulation", "Messages", "Records", "SimulatedDisk", "Loops", "Quorum", "Broker", "Ports", "Wire", "ZooKeeper", "Vocabulary"]),
-    ("TLSTests", ["TLS", "Vocabulary"]),
-    ("ObjectStoresTests", ["ObjectStores", "Ports", "Cryptography", "Platform", "TLS", "Vocabulary", "HTTPClients"]),
-    ("HostTests", ["Platform", "TLS", "Cryptography", "Authentication", "Host", "Server", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Requests", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary", "HTTPServing"]),
+let modules: [Module] = [
+    Module("Base/CChecksums", kind: .c),
+    Module("Base/CCommit", kind: .c),
+    Module("Base/CCrypto", kind: .system(pkgConfig: "libcrypto", apt: "libssl-dev")),
+    Module("Base/CEvent", kind: .system(pkgConfig: "libevent_extra", apt: "libevent-dev")),
+    Module("Base/CExpat", kind: .system(pkgConfig: "expat", apt: "libexpat1-dev")),
+    Module("Base/CJansson", kind: .system(pkgConfig: "jansson", apt: "libjansson-dev")),
+    Module("Base/CLinux", kind: .c, uses: "CSystemCalls"),
+    Module("Base/CRegex", kind: .cxx(links: "re2")),
+    Module("Base/CSystemCalls", kind: .c),
+    Module("Base/CVersion", kind: .c, uses: "CCommit"),
+    Module("Base/Cryptography", optimize: .size, uses: "CCrypto Vocabulary"),
+    Module("Base/JSONValues", uses: "CJansson Vocabulary"),
+    Module("Base/Ports"),
+    Module("Base/SystemCalls", uses: "CSystemCalls"),
+    Module("Base/Vocabulary"),
+
+    Module("Protocol/Authentication", optimize: .size, uses: "Cryptography Vocabulary"),
+    Module("Protocol/CLZ4", kind: .system(pkgConfig: "liblz4", apt: "liblz4-dev")),
+    Module("Protocol/CSnappy", kind: .system(pkgConfig: "snappy", apt: "libsnappy-dev")),
+    Module("Protocol/CZlib", kind: .system(pkgConfig: "zlib", apt: "zlib1g-dev")),
+    Module("Protocol/CZstd", kind: .system(pkgConfig: "libzstd", apt: "libzstd-dev")),
+    Module("Protocol/Messages", optimize: .size, data: "Schemas", uses: "Vocabulary Wire"),
+    Module("Protocol/Records", uses: "CChecksums CLZ4 CSnappy CZlib CZstd Vocabulary"),
+    Module("Protocol/UnusedMessages", optimize: .off, uses: "Messages Vocabulary Wire"),
+    Module("Protocol/Wire", uses: "Vocabulary"),
+    Module("Protocol/ZooKeeper", uses: "Vocabulary Wire"),
+
+    Module("Storage/CommitLog", uses: "Journal Ports Records Vocabulary"),
+    Module("Storage/Journal", uses: "Ports Records Vocabulary"),
+    Module("Storage/SimulatedDisk", uses: "Ports Vocabulary"),
+
+    Module("Cluster/Consensus", uses: "Vocabulary"),
+    Module("Cluster/Coordination", optimize: .size, uses: "HashTreeCollections Vocabulary"),
+    Module("Cluster/Metadata", optimize: .size, uses: "HashTreeCollections Vocabulary"),
+    Module("Cluster/Quorum", optimize: .size, uses: "Authentication BrokerRuntime CommitLog Consensus Coordination Cryptography HashTreeCollections Metadata Partitions Ports Records Vocabulary"),
+
+    Module("Broker/AdminAPIs", optimize: .off, uses: "BrokerRuntime CommitLog Consensus HashTreeCollections Messages Metadata Partitions Ports Quorum Requests Telemetry Upkeep Vocabulary"),
+    Module("Broker/BrokerRuntime", uses: "Authentication CommitLog Coordination Coordinators Cryptography HashTreeCollections Messages Metadata Partitions Ports Principals RemoteLog Vocabulary Wire"),
+    Module("Broker/ClusterAPIs", optimize: .size, uses: "BrokerRuntime HashTreeCollections Messages Metadata Partitions Ports Requests Vocabulary"),
+    Module("Broker/CoordinatorRuntime", optimize: .size, uses: "BrokerRuntime CommitLog Coordinators Messages Metadata Partitions Records Replication Requests Vocabulary Wire"),
+    Module("Broker/Coordinators", uses: "CRegex HeapModule Messages Metadata Vocabulary Wire"),
+    Module("Broker/Partitions", uses: "CommitLog HashTreeCollections Journal Metadata Ports Records RemoteLog Vocabulary"),
+    Module("Broker/Principals", optimize: .cold, uses: "Authentication CRegex Cryptography JSONValues Vocabulary"),
+    Module("Broker/ProduceFetch", uses: "BrokerRuntime Client CommitLog Coordinators HashTreeCollections Messages Metadata Partitions Ports Records RemoteLog Replication Requests SchemaAPIs Vocabulary Wire"),
+    Module("Broker/Replication", uses: "BrokerRuntime Client CommitLog HashTreeCollections Journal Messages Metadata Partitions Ports Records RemoteLog Requests Vocabulary Wire"),
+    Module("Broker/Requests", uses: "Authentication BrokerRuntime Client Cryptography HashTreeCollections Messages Metadata Partitions Ports Vocabulary Wire"),
+    Module("Broker/Upkeep", optimize: .size, uses: "BrokerRuntime CommitLog Coordination Cryptography HashTreeCollections Journal Metadata Partitions Ports Records RemoteLog Vocabulary ZnodeArchive"),
+
+    Module("Features/Groups/GroupAPIs", optimize: .size, uses: "BrokerRuntime Client CommitLog CoordinatorRuntime Coordinators Groups HashTreeCollections Messages Metadata Partitions Records RemoteLog Replication Requests Shares Vocabulary Wire"),
+    Module("Features/Groups/Groups", optimize: .size, uses: "Coordinators HashTreeCollections HeapModule Messages Metadata Vocabulary Wire"),
+    Module("Features/Queues/ShareAPIs", optimize: .size, uses: "BrokerRuntime Client CommitLog CoordinatorRuntime Messages Metadata Partitions Records RemoteLog Replication Requests Shares Vocabulary Wire"),
+    Module("Features/Queues/Shares", uses: "Coordinators HashTreeCollections HeapModule Messages Metadata Vocabulary Wire"),
+    Module("Features/Schemas/AvroSchemas", uses: "JSONValues SchemaModel Vocabulary"),
+    Module("Features/Schemas/CBacktracking", kind: .cxx(links: "pcre2-32")),
+    Module("Features/Schemas/CProtobuf", kind: .cxx(links: "protobuf")),
+    Module("Features/Schemas/JSONSchemas", uses: "CBacktracking CRegex JSONValues SchemaModel Vocabulary"),
+    Module("Features/Schemas/ProtobufSchemas", optimize: .size, uses: "CProtobuf SchemaModel Vocabulary"),
+    Module("Features/Schemas/SchemaAPIs", uses: "BrokerRuntime Client CommitLog Cryptography HashTreeCollections Messages Metadata Partitions Records Replication Requests SchemaModel SchemaRegistry Schemas Vocabulary"),
+    Module("Features/Schemas/SchemaModel"),
+    Module("Features/Schemas/SchemaRegistry", uses: "Cryptography HashTreeCollections JSONValues Messages SchemaModel Schemas Vocabulary"),
+    Module("Features/Schemas/Schemas", uses: "AvroSchemas JSONSchemas ProtobufSchemas SchemaModel"),
+    Module("Features/Security/SecurityAPIs", optimize: .off, uses: "Authentication BrokerRuntime Cryptography Messages Metadata Requests Upkeep Vocabulary"),
+    Module("Features/Telemetry/ClientAPIs", optimize: .off, uses: "BrokerRuntime Messages Metadata Partitions Records Requests Telemetry Vocabulary"),
+    Module("Features/Telemetry/Telemetry", optimize: .cold, uses: "Coordinators HashTreeCollections HeapModule JSONValues Messages Metadata ProtobufSchemas Records Vocabulary"),
+    Module("Features/Tiering/RemoteLog", optimize: .size, uses: "CommitLog HashTreeCollections Metadata Ports Records Vocabulary"),
+    Module("Features/Transactions/TransactionAPIs", optimize: .size, uses: "BrokerRuntime CommitLog CoordinatorRuntime Coordinators HashTreeCollections Messages Metadata Partitions Records Replication Requests Transactions Vocabulary Wire"),
+    Module("Features/Transactions/Transactions", optimize: .size, uses: "Coordinators HashTreeCollections Messages Metadata Vocabulary Wire"),
+    Module("Features/Znodes/ZnodeArchive", optimize: .size, uses: "CSnappy CZlib Coordination Vocabulary"),
+    Module("Features/Znodes/Znodes", uses: "Authentication BrokerRuntime CCrypto Consensus Coordination Cryptography HashTreeCollections Metadata Partitions Ports Quorum Vocabulary Wire ZooKeeper"),
+
+    Module("Host/CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
+    Module("Host/HTTPClients", optimize: .size, uses: "Platform TLS Vocabulary"),
+    Module("Host/HTTPServing", uses: "CEvent Host Platform TLS Vocabulary"),
+    Module("Host/Host", uses: "Assembly BrokerRuntime CLinux Coordinators Logging Messages Metadata Partitions Platform Ports TLS Telemetry Upkeep Vocabulary"),
+    Module("Host/ObjectStores", optimize: .size, uses: "CExpat CLinux Cryptography HTTPClients JSONValues Platform Ports TLS Vocabulary"),
+    Module("Host/Platform", optimize: .size, uses: "Logging SystemCalls Vocabulary"),
+    Module("Host/TLS", optimize: .size, uses: "CSSL SystemCalls"),
+
+    Module("Server/Assembly", optimize: .size, uses: "AdminAPIs BrokerRuntime ClientAPIs ClusterAPIs CommitLog CoordinatorRuntime GroupAPIs Journal Metadata Partitions Ports ProduceFetch Quorum Replication Requests SchemaAPIs SecurityAPIs ShareAPIs TransactionAPIs Upkeep Vocabulary Znodes"),
+    Module("Server/CAssets", kind: .c, data: "console report openapi.json"),
+    Module("Server/CSearch", kind: .c),
+    Module("Server/Server", optimize: .off, uses: "Assembly Authentication BrokerRuntime CLinux ClientAPIs CommitLog Cryptography HTTPClients HTTPServing Host JSONValues Logging Metadata ObjectStores Partitions Platform Ports Principals Quorum RemoteLog TLS Telemetry Vocabulary"),
+    Module("Server/WebConsole", optimize: .size, uses: "Admin Authentication BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Coordination Cryptography HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions PlacementAdmin Platform Records SchemaAPIs SchemaClient SchemaModel SchemaRegistry Schemas SecurityAdmin Server Telemetry Vocabulary Wire"),
+
+    Module("Clients/Admin", optimize: .off, uses: "Client Messages Records Vocabulary Wire"),
+    Module("Clients/BackupAdmin", optimize: .off, uses: "Admin Client Messages Metadata Records SchemaClient SchemaRegistry Schemas Vocabulary"),
+    Module("Clients/Client", optimize: .size, uses: "Authentication Cryptography Messages Records Vocabulary Wire ZooKeeper"),
+    Module("Clients/ClientRuntime", uses: "Admin CJansson CLinux Client ClientSessions ClientSockets JSONValues Records TLS Vocabulary"),
+    Module("Clients/ClientSessions", optimize: .size, uses: "Admin Client Messages Records Vocabulary Wire ZooKeeper"),
+    Module("Clients/ClientSockets", uses: "Admin Client Platform SystemCalls TLS Vocabulary"),
+    Module("Clients/Needletail", uses: "Admin Authentication Client ClientSessions ClientSockets Logging Messages Platform Records TLS Vocabulary Wire ZooKeeper"),
+    Module("Clients/NeedletailLifecycle", uses: "Needletail ServiceLifecycle"),
+    Module("Clients/NeedletailMetrics", uses: "CoreMetrics Needletail"),
+    Module("Clients/PlacementAdmin", optimize: .off, uses: "Admin Client Messages Metadata Vocabulary Wire"),
+    Module("Clients/SchemaClient", optimize: .size, uses: "Admin Client ClientRuntime JSONValues Messages Records SchemaModel SchemaRegistry Schemas Vocabulary"),
+    Module("Clients/SecurityAdmin", optimize: .off, uses: "Admin Authentication Client Cryptography Messages Metadata Vocabulary"),
+
+    Module("Tools/BenchLoad", uses: "Client ClientRuntime Histogram Messages Records TLS Vocabulary Wire ZooKeeper"),
+    Module("Tools/BenchTool", optimize: .off, uses: "Admin ArgumentParser Authentication BenchLoad CAssets CJansson CLinux CVersion Client ClientRuntime CommandSupport Cryptography JSONValues Messages Platform Vocabulary ZooKeeper"),
+    Module("Tools/CSingleThread", kind: .c),
+    Module("Tools/CommandSupport", optimize: .off, uses: "Admin ArgumentParser Authentication Client ClientRuntime ClientSessions Cryptography JSONValues Messages Metadata Records SecurityAdmin Server TLS Vocabulary Wire ZooKeeper"),
+    Module("Tools/MirrorCopy", uses: "Admin Client Messages Records Vocabulary Wire"),
+    Module("Tools/MirrorTool", optimize: .off, uses: "Admin ArgumentParser Client ClientRuntime CommandSupport Coordinators HTTPServing Host JSONValues Messages Metadata MirrorCopy Platform Records SchemaClient SchemaRegistry Schemas SecurityAdmin Server TLS Vocabulary Wire"),
+    Module("Tools/QueueTool", optimize: .cold, uses: "Admin ArgumentParser CLinux Client ClientRuntime ClientSessions CommandSupport JSONValues Messages Metadata Records Vocabulary"),
+    Module("Tools/SchemaGenerator", optimize: .off),
+    Module("Tools/SchemaTool", optimize: .off, uses: "ArgumentParser Client ClientRuntime CommandSupport JSONValues Records SchemaClient SchemaModel Schemas Vocabulary"),
+    Module("Tools/needletail", kind: .program, optimize: .off, uses: "Admin ArgumentParser Authentication BackupAdmin BenchTool BrokerRuntime CLinux CVersion Client ClientRuntime ClientSessions CommandSupport CommitLog Coordination Cryptography HTTPClients Host JSONValues Logging Messages Metadata MirrorTool PlacementAdmin Platform Ports Principals QueueTool Quorum Records RemoteLog SchemaTool SecurityAdmin Server TLS Telemetry Vocabulary WebConsole Wire ZnodeArchive ZooKeeper"),
+    Module("Tools/schemagen", kind: .program, optimize: .off, uses: "SchemaGenerator"),
+    Module("Tools/simulate", kind: .program, optimize: .off, uses: "ArgumentParser Simulation Vocabulary CSingleThread"),
+
+    Module("Simulation", optimize: .size, uses: "Admin Assembly Authentication BackupAdmin BrokerRuntime Client ClientSessions CommitLog Coordinators Cryptography HashTreeCollections JSONValues Messages Metadata MirrorCopy MirrorTool Partitions PlacementAdmin Ports Quorum Records RemoteLog SimulatedDisk Upkeep Vocabulary Wire ZooKeeper"),
 ]
 
-/// Directories of data that tests read in place.
-let data = [
-    "ConsensusTests": "Transcripts", "CoordinationTests": "Golden", "GoldenTests": "Golden", "ZooKeeperTests": "Golden",
+let tests: [Module] = [
+    Module("Base/JSONValuesTests", uses: "JSONValues Vocabulary"),
+    Module("Base/VocabularyTests", uses: "Vocabulary"),
+    Module("Protocol/AuthenticationTests", uses: "Authentication Cryptography JSONValues Principals Vocabulary"),
+    Module("Protocol/GoldenTests", data: "Golden", uses: "Messages Records UnusedMessages Vocabulary Wire"),
+    Module("Protocol/RecordsTests", uses: "CChecksums Records Vocabulary"),
+    Module("Protocol/WireTests", uses: "Messages UnusedMessages Vocabulary Wire"),
+    Module("Protocol/ZooKeeperTests", data: "Golden", uses: "Vocabulary Wire ZooKeeper"),
+    Module("Storage/CommitLogTests", uses: "CommitLog Journal Ports Records SimulatedDisk Vocabulary"),
+    Module("Storage/JournalTests", uses: "Journal Ports SimulatedDisk Vocabulary"),
+    Module("Cluster/ConsensusTests", data: "Transcripts", uses: "Consensus Vocabulary"),
+    Module("Cluster/CoordinationTests", data: "Golden", uses: "Coordination HashTreeCollections Vocabulary"),
+    Module("Cluster/MetadataTests", uses: "HashTreeCollections Metadata Vocabulary"),
+    Module("Broker/BrokerTests", uses: "AdminAPIs Assembly Authentication BrokerRuntime Client ClusterAPIs CommitLog Consensus Coordination CoordinatorRuntime Coordinators Cryptography GroupAPIs HashTreeCollections Messages Metadata Partitions Ports Principals ProduceFetch Quorum Records RemoteLog Replication Requests ShareAPIs Shares SimulatedDisk TransactionAPIs UnusedMessages Upkeep Vocabulary Wire Znodes ZooKeeper"),
+    Module("Features/Groups/GroupsTests", uses: "Coordinators Groups Messages Metadata Vocabulary Wire"),
+    Module("Features/Queues/SharesTests", uses: "Coordinators Messages Metadata Shares Vocabulary"),
+    Module("Features/Schemas/AvroSchemasTests", uses: "AvroSchemas SchemaModel Vocabulary"),
+    Module("Features/Schemas/JSONSchemasTests", uses: "JSONSchemas SchemaModel Vocabulary"),
+    Module("Features/Schemas/ProtobufSchemasTests", uses: "ProtobufSchemas SchemaModel Vocabulary"),
+    Module("Features/Schemas/SchemaRegistryTests", uses: "JSONValues Messages SchemaRegistry Schemas Vocabulary"),
+    Module("Features/Telemetry/TelemetryTests", uses: "Messages ProtobufSchemas Telemetry Vocabulary"),
+    Module("Features/Transactions/TransactionsTests", uses: "Coordinators HashTreeCollections Messages Metadata Transactions Vocabulary Wire"),
+    Module("Host/HostTests", uses: "Assembly Authentication BrokerRuntime CLinux CommitLog Cryptography HTTPServing Host Logging Messages Metadata Partitions Platform Ports Principals Quorum Requests Server SimulatedDisk TLS Vocabulary"),
+    Module("Host/ObjectStoresTests", uses: "Cryptography HTTPClients ObjectStores Platform Ports TLS Vocabulary"),
+    Module("Host/TLSTests", uses: "TLS Vocabulary"),
+    Module("Clients/ClientTests", uses: "Admin Authentication BenchLoad Client ClientSessions Cryptography Messages MirrorCopy Records Vocabulary Wire ZooKeeper"),
+    Module("Tools/SchemaGeneratorTests", uses: "SchemaGenerator"),
+    Module("Simulation/SimulationTests", uses: "BrokerRuntime Messages Metadata Partitions Ports Records SimulatedDisk Simulation Vocabulary Wire ZooKeeper"),
 ]
+
+let modulesByName = Dictionary(uniqueKeysWithValues: modules.map { ($0.name, $0) })
 
 let products: [String: (package: String, dependency: Package.Dependency)] = {
     let collections = Package.Dependency.package(url: "https://github.com/apple/swift-collections", from: "1.6.0")
@@ -289,14 +240,14 @@ func buildVariable(_ name: String) -> String? {
 let wanted: Set<String> = {
     guard let list = buildVariable("MODULES") ?? buildVariable("ROOMS") else { return Set(modules.map(\.name)) }
     var open = list.split(separator: ",").map(String.init)
-    for name in open where !modules.contains(where: { $0.name == name }) && !tests.contains(where: { $0.name == name + "Tests" }) {
+    for name in open where !modulesByName.keys.contains(name) && !tests.contains(where: { $0.name == name + "Tests" }) {
         fatalError("Unknown module \(name) in MODULES. Choose from: \(modules.map(\.name).joined(separator: ", ")).")
     }
     open += tests.filter { list.split(separator: ",").contains($0.name.dropLast(5)) }.flatMap(\.uses)
     if open.contains("Needletail") { open += libraries }
     var closure: Set<String> = []
     while let name = open.popLast() {
-        if closure.insert(name).inserted { open += modules.first { $0.name == name }?.uses ?? [] }
+        if closure.insert(name).inserted { open += modulesByName[name]?.uses ?? [] }
     }
     return closure
 }()
@@ -336,56 +287,65 @@ let staticLink = LinkerSetting.unsafeFlags(
     ["-Xclang-linker", "--config=\(Context.packageDirectory)/config/packaging/static-link.cfg", "-Xlinker", "--no-export-dynamic"],
     .when(configuration: .release))
 
-/// See Sources/Programs/CSingleThread.
+/// See Sources/Tools/CSingleThread.
 let nonatomicLink = LinkerSetting.unsafeFlags(["retain", "release", "retain_n", "release_n"].flatMap { ["-Xlinker", "--wrap=swift_\($0)"] })
 
+@MainActor func dependencies(of module: Module) -> [Target.Dependency] {
+    module.uses.map { name in
+        if let product = products[name] { return .product(name: name, package: product.package) }
+        guard let used = modulesByName[name] else { fatalError("\(module.name) uses \(name), which is not a module.") }
+        return .target(name: used.targetName)
+    }
+}
+
+/// A Swift module that the row does not list has no alias, so importing it is an error.
+@MainActor func aliases(for module: Module) -> SwiftSetting {
+    let aliased = ([module.name] + module.uses).compactMap { modulesByName[$0] }.filter { $0.isSwiftLibrary && $0.name != $0.targetName }
+    return .unsafeFlags(aliased.flatMap { ["-module-alias", "\($0.name)=\($0.targetName)"] })
+}
+
 @MainActor func target(_ module: Module) -> Target {
-    let dependencies: [Target.Dependency] =
-        module.uses.map { .target(name: $0) }
-        + module.packages.map { .product(name: $0, package: products[$0]!.package) }
-    let swiftSettings = swiftSettings + [.unsafeFlags(module.optimization.flags, .when(configuration: .release))]
+    let (name, path, dependencies) = (module.targetName, "Sources/" + module.path, dependencies(of: module))
+    let swiftSettings = swiftSettings + [aliases(for: module), .unsafeFlags(module.optimization.flags, .when(configuration: .release))]
     switch module.kind {
     case .c:
         let chart = module.name == "CAssets" ? Context.environment["NEEDLETAIL_CHART_JS"] : nil
         return .target(
-            name: module.name, dependencies: dependencies, path: module.path, exclude: module.exclude,
+            name: name, dependencies: dependencies, path: path, exclude: module.data,
             cSettings: chart.map { [.define("NEEDLETAIL_CHART_JS", to: "\"\($0)\"")] })
     case .cxx(let library):
-        return .target(name: module.name, path: module.path, linkerSettings: [.linkedLibrary(library), .linkedLibrary("stdc++")])
+        return .target(name: name, path: path, linkerSettings: [.linkedLibrary(library), .linkedLibrary("stdc++")])
     case .system(let pkgConfig, let apt):
-        return .systemLibrary(name: module.name, path: module.path, pkgConfig: pkgConfig, providers: [.apt([apt])])
+        return .systemLibrary(name: name, path: path, pkgConfig: pkgConfig, providers: [.apt([apt])])
     case .library:
-        return .target(
-            name: module.name, dependencies: dependencies, path: module.path, exclude: module.exclude, swiftSettings: swiftSettings)
+        return .target(name: name, dependencies: dependencies, path: path, exclude: module.data, swiftSettings: swiftSettings)
     case .program:
         return .executableTarget(
-            name: module.name, dependencies: dependencies, path: module.path, swiftSettings: swiftSettings,
-            linkerSettings: module.name == "needletail" && linksStatically ? [staticLink] : module.name == "simulate" ? [nonatomicLink] : nil)
+            name: name, dependencies: dependencies, path: path, swiftSettings: swiftSettings,
+            linkerSettings: name == "needletail" && linksStatically ? [staticLink] : name == "simulate" ? [nonatomicLink] : nil)
     }
 }
 
+@MainActor func testTarget(_ test: Module) -> Target {
+    .testTarget(
+        name: test.name, dependencies: dependencies(of: test), path: "Tests/" + test.path, exclude: test.data,
+        swiftSettings: swiftSettings + [aliases(for: test)])
+}
+
 let built = modules.filter { wanted.contains($0.name) }
+let usedProducts = Set(built.flatMap(\.uses)).intersection(products.keys)
 let package = Package(
     name: "needletail",
     products: built.compactMap { module in
-        if case .program = module.kind { return .executable(name: module.name, targets: [module.name]) }
+        if module.isProgram { return .executable(name: module.name, targets: [module.name]) }
         return libraries.contains(module.name) ? .library(name: module.name, targets: [module.name]) : nil
     },
-    dependencies: Set(built.flatMap(\.packages).map { products[$0]!.package }).sorted().map { name in
+    dependencies: Set(usedProducts.map { products[$0]!.package }).sorted().map { name in
         products.values.first { $0.package == name }!.dependency
     },
     targets: built.map(target)
         // The manual's examples, and the library's side of Tests/Interop/test_library*.py. It sees only the public API.
         + (wanted.contains("Needletail")
             ? [.executableTarget(name: "library-check", dependencies: libraries.map { .target(name: $0) }, path: "Tests/LibraryCheck", packageAccess: false)] : [])
-        + tests.filter { $0.uses.allSatisfy(wanted.contains) }.map { test in
-            .testTarget(
-                name: test.name,
-                dependencies: test.uses.map { .target(name: $0) }
-                    + modules.filter { $0.name + "Tests" == test.name }.flatMap(\.packages).map {
-                        .product(name: $0, package: products[$0]!.package)
-                    },
-                exclude: data[test.name].map { [$0] } ?? [],
-                swiftSettings: swiftSettings)
-        }
+        + tests.filter { wanted.union(usedProducts).isSuperset(of: $0.uses) }.map(testTarget)
 )

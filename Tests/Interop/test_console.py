@@ -32,7 +32,7 @@ from isolation import HAS_NAMESPACES, private_network
 from secured import SecuredCluster, password
 from share_workers import DELIVER_AT, drain, now_ms, poll, settle, share_consumer
 
-ASSETS = ROOT / "Sources/Programs/CAssets/console"
+ASSETS = ROOT / "Sources/Server/CAssets/console"
 MARKUP = "<img src=x onerror=alert(1)><b>\"'&amp;"
 HOUR_AGO = int(time.time() - 3600) * 1000
 SECTIONS = ["topics", "groups", "queues", "transactions", "brokers", "clients", "reassignments", "znodes"]

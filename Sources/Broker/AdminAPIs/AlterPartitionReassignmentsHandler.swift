@@ -1,4 +1,4 @@
-package import Loops
+package import BrokerRuntime
 package import Messages
 import Metadata
 package import Requests

@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 import Messages
 import Metadata
 import Vocabulary

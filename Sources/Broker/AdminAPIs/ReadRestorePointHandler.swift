@@ -1,5 +1,5 @@
+package import BrokerRuntime
 import CommitLog
-package import Loops
 package import Messages
 import Metadata
 package import Requests

@@ -1,5 +1,5 @@
+import BrokerRuntime
 import HashTreeCollections
-import Loops
 import Messages
 import Metadata
 import Partitions

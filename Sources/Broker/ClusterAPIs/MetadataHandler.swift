@@ -1,5 +1,5 @@
+package import BrokerRuntime
 import HashTreeCollections
-package import Loops
 package import Messages
 import Metadata
 import Partitions

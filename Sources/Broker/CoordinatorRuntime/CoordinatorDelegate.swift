@@ -1,5 +1,5 @@
+package import BrokerRuntime
 package import Coordinators
-package import Loops
 package import Messages
 package import Partitions
 package import Vocabulary

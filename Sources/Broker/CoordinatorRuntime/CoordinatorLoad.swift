@@ -1,6 +1,6 @@
+import BrokerRuntime
 import CommitLog
 import Coordinators
-import Loops
 import Records
 import Vocabulary
 import Wire

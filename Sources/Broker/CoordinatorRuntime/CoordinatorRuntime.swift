@@ -1,5 +1,5 @@
+import BrokerRuntime
 package import Coordinators
-import Loops
 import Metadata
 package import Partitions
 package import Replication

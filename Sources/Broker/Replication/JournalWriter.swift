@@ -1,6 +1,6 @@
+import BrokerRuntime
 import CommitLog
 import Journal
-import Loops
 import Partitions
 import Ports
 import Requests

@@ -1,6 +1,6 @@
+import BrokerRuntime
 package import CommitLog
 import Journal
-import Loops
 package import Partitions
 import Ports
 package import Requests

@@ -1,5 +1,5 @@
+import BrokerRuntime
 import HashTreeCollections
-import Loops
 package import Messages
 import Metadata
 import Partitions

@@ -1,5 +1,5 @@
+import BrokerRuntime
 import Client
-import Loops
 import Metadata
 import Partitions
 import Vocabulary

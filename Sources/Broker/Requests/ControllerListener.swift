@@ -1,6 +1,6 @@
 import Authentication
+package import BrokerRuntime
 import HashTreeCollections
-package import Loops
 import Messages
 package import Metadata
 

@@ -1,4 +1,4 @@
-package import Loops
+package import BrokerRuntime
 import Messages
 package import Partitions
 import Vocabulary

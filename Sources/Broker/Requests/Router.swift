@@ -1,5 +1,5 @@
+package import BrokerRuntime
 import HashTreeCollections
-package import Loops
 import Metadata
 package import Partitions
 package import Vocabulary

@@ -1,4 +1,4 @@
-package import Loops
+package import BrokerRuntime
 package import Metadata
 import Partitions
 import RemoteLog

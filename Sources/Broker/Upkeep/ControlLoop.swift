@@ -1,5 +1,5 @@
+package import BrokerRuntime
 import CommitLog
-package import Loops
 import Metadata
 import Partitions
 import Ports

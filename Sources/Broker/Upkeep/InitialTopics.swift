@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 import Metadata
 import Vocabulary
 

@@ -1,4 +1,4 @@
-package import Loops
+package import BrokerRuntime
 import Platform
 
 /// What the control loop says of its start and its end, and who waits for that.

@@ -1,7 +1,7 @@
-import Broker
+import Assembly
+import BrokerRuntime
 import Coordinators
 import Cryptography
-import Loops
 import Metadata
 import Partitions
 import Ports

@@ -1,5 +1,5 @@
-package import Broker
-package import Loops
+package import Assembly
+package import BrokerRuntime
 package import Partitions
 package import Upkeep
 package import Vocabulary

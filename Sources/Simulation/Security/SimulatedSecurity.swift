@@ -1,6 +1,6 @@
 import Authentication
+import BrokerRuntime
 import Cryptography
-import Loops
 import Messages
 import Synchronization
 import Vocabulary

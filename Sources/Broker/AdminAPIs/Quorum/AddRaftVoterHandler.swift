@@ -1,5 +1,5 @@
+package import BrokerRuntime
 import Consensus
-package import Loops
 package import Messages
 package import Quorum
 package import Requests

@@ -1,5 +1,5 @@
+import BrokerRuntime
 import CommitLog
-import Loops
 import Partitions
 import Records
 import Requests

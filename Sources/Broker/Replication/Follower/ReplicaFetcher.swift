@@ -1,7 +1,7 @@
+import BrokerRuntime
 import Client
 import CommitLog
 import HashTreeCollections
-import Loops
 import Metadata
 package import Partitions
 import Ports

@@ -1,5 +1,5 @@
+import BrokerRuntime
 import HashTreeCollections
-import Loops
 import Metadata
 import Partitions
 package import Requests

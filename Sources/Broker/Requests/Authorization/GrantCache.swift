@@ -1,4 +1,4 @@
-package import Loops
+package import BrokerRuntime
 import Metadata
 import Partitions
 package import Vocabulary

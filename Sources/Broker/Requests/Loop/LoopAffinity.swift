@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 import Partitions
 
 /// Decides when a connection moves to the data loop that executes its requests.

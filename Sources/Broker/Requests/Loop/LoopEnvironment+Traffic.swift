@@ -1,4 +1,4 @@
-package import Loops
+package import BrokerRuntime
 package import Partitions
 
 /// The byte counters of Produce and Fetch. They are cached, so that most requests neither lock nor allocate for them.

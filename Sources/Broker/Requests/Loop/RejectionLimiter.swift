@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 import Vocabulary
 
 /// Lets each distinct warning about a closed connection through once a minute. An incompatible client reconnects

@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 import Vocabulary
 
 /// Reports one data loop's traffic to the broker's history.

@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 
 /// How much of a data loop's turn one connection may take, and who goes on in a later one.
 ///

@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 import Vocabulary
 
 /// Each connection may have one answer waiting that is large, and together that can be any amount: who has most to read is let go.

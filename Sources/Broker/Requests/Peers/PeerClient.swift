@@ -1,7 +1,7 @@
 import Authentication
+import BrokerRuntime
 import Client
 import Cryptography
-import Loops
 import Messages
 import Vocabulary
 import Wire

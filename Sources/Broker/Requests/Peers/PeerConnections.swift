@@ -1,7 +1,7 @@
+package import BrokerRuntime
 package import Client
 import Cryptography
 import HashTreeCollections
-package import Loops
 import Metadata
 import Partitions
 package import Vocabulary

@@ -1,5 +1,5 @@
 import Authentication
-package import Loops
+package import BrokerRuntime
 package import Messages
 import Metadata
 import Partitions

@@ -1,5 +1,5 @@
+import BrokerRuntime
 import CommitLog
-import Loops
 import Vocabulary
 
 /// What recovery did, in few lines.

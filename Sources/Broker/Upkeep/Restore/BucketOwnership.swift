@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 package import Metadata
 import Ports
 import RemoteLog

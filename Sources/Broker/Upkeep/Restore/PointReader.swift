@@ -1,5 +1,5 @@
+import BrokerRuntime
 package import CommitLog
-import Loops
 package import Metadata
 import Ports
 import RemoteLog

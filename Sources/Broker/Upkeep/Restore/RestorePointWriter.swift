@@ -1,6 +1,6 @@
+import BrokerRuntime
 import Coordination
 import HashTreeCollections
-import Loops
 import Metadata
 import Partitions
 import Ports

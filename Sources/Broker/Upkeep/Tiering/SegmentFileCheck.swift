@@ -1,6 +1,6 @@
+import BrokerRuntime
 import CommitLog
 import HashTreeCollections
-import Loops
 import Metadata
 import Partitions
 import Records

@@ -1,6 +1,6 @@
+import BrokerRuntime
 import Glibc
 package import Logging
-import Loops
 import Platform
 
 /// Writes audit entries whatever the log level is, and to their own file if there is one.

@@ -1,5 +1,5 @@
+package import BrokerRuntime
 package import Logging
-package import Loops
 import Synchronization
 
 /// The lowest level that is logged. All copies of the logger share it, so that it can change at run time.

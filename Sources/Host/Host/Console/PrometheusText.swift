@@ -1,4 +1,4 @@
-package import Loops
+package import BrokerRuntime
 import Messages
 import Metadata
 package import Partitions

@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 
 /// The metrics of tiered storage in Prometheus' text format. All are 0 while it is disabled.
 enum RemoteMetricsText {

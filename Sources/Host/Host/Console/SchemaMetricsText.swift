@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 
 /// The metrics of the schema registry in Prometheus' text format.
 enum SchemaMetricsText {

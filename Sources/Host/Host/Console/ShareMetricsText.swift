@@ -1,5 +1,5 @@
+import BrokerRuntime
 import Coordinators
-import Loops
 import Vocabulary
 
 /// The metrics of share groups in Prometheus' text format.

@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 import Partitions
 import Ports
 import Vocabulary

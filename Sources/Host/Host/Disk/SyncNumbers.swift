@@ -1,4 +1,4 @@
-package import Loops
+package import BrokerRuntime
 import Synchronization
 
 /// Adds each fsync to the broker's metrics, which are created after the sync pools.

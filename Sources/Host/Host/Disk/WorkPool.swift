@@ -1,5 +1,5 @@
+package import BrokerRuntime
 import Glibc
-package import Loops
 import Platform
 package import Vocabulary
 

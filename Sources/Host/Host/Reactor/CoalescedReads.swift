@@ -1,5 +1,5 @@
+import BrokerRuntime
 import Glibc
-import Loops
 import Vocabulary
 
 /// Applies the `ReadCoalescer` of each connection of one loop, with `SO_RCVLOWAT`: the kernel then reports a socket as

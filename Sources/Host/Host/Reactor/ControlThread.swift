@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 import Platform
 import Synchronization
 import Vocabulary

@@ -1,5 +1,5 @@
+package import BrokerRuntime
 package import Logging
-package import Loops
 import Partitions
 package import Platform
 package import Ports

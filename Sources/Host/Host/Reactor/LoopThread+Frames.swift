@@ -1,6 +1,6 @@
+import BrokerRuntime
 import CLinux
 import Logging
-import Loops
 import Partitions
 import Vocabulary
 

@@ -1,6 +1,6 @@
+import BrokerRuntime
 import CLinux
 import Glibc
-import Loops
 import Vocabulary
 
 extension LoopThread {

@@ -1,5 +1,5 @@
+import BrokerRuntime
 import CLinux
-import Loops
 import Partitions
 
 /// What the logic wants written for good, and waits for.

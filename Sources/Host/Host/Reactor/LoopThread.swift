@@ -1,7 +1,7 @@
+import BrokerRuntime
 import CLinux
 import Glibc
 import Logging
-import Loops
 import Partitions
 import Platform
 import Synchronization

@@ -1,4 +1,4 @@
-import Loops
+import BrokerRuntime
 import TLS
 
 /// An idle connection on its way from one data loop to another. It still counts against its limits.

@@ -1,7 +1,7 @@
+package import BrokerRuntime
 import CLinux
 import Glibc
 package import Logging
-package import Loops
 import Partitions
 import Platform
 package import Ports

@@ -1,5 +1,5 @@
+import BrokerRuntime
 package import Logging
-import Loops
 import Platform
 import Synchronization
 package import TLS

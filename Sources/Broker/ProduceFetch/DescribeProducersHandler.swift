@@ -1,0 +1,128 @@
+package import BrokerRuntime
+import CommitLog
+package import Messages
+import Metadata
+import Partitions
+package import Requests
+package import Vocabulary
+
+/// DescribeProducers (61): a partition's idempotent and transactional producers. Source: KIP-664.
+package final class DescribeProducersHandler: APIHandler {
+    private let loop: LoopEnvironment
+
+    package init(loop: LoopEnvironment) { self.loop = loop }
+
+    /// `route` checks each topic.
+    @_optimize(none)
+    package static func accesses(of request: DescribeProducersRequest, version: Int16) -> [Access] { [] }
+
+    @_optimize(none)
+    package static func route(_ request: DescribeProducersRequest, with router: Router) -> Route<
+        DescribeProducersRequest
+    > {
+        Route(
+            withoutDuplicates(request), topics: \.topics, \.partitionIndexes, results: \.topics, \.partitions,
+            .toLeader(waitMs: 0)
+        ) {
+            router.denial(of: Access(.read, topic: $0.name))
+        } destination: {
+            router.leader(ofTopic: $0.name, partition: $1)
+        }
+    }
+
+    @_optimize(none)
+    package static func errorResponse(
+        to request: DescribeProducersRequest, _ error: ErrorCode, version: Int16
+    ) -> DescribeProducersResponse {
+        response(to: request) { _, _, result in result.errorCode = error.rawValue }
+    }
+
+    @_optimize(none)
+    package func handle(_ request: DescribeProducersRequest, _ reply: Reply<DescribeProducersResponse>) {
+        // This may wait for a write, or open a closed log.
+        let topology = loop.topology
+        let disks = request.topics.flatMap { topic in
+            topic.partitionIndexes.compactMap { topology.topic(named: topic.name)?.partition($0)?.disk }
+        }
+        loop.work.run(in: WorkPlace(maintaining: disks)) {
+            Self.describe(request, in: topology)
+        } completion: {
+            reply.send($0)
+        }
+    }
+
+    @_optimize(none)
+    private static func describe(_ request: DescribeProducersRequest, in topology: Topology)
+        -> DescribeProducersResponse
+    {
+        var response = response(to: request) { describe($0, $1, in: topology, &$2) }
+        for index in response.topics.indices where !response.topics[index].partitions.isEmpty {
+            // The message contains the name, so only the first partition gets it.
+            guard let problem = TopicName.problem(response.topics[index].name) else { continue }
+            response.topics[index].partitions[0].errorMessage = problem
+        }
+        return response
+    }
+
+    /// A partition may have many producers, so it is described once.
+    private static func withoutDuplicates(_ request: DescribeProducersRequest) -> DescribeProducersRequest {
+        var request = request
+        var seen: Set<TopicPartition> = []
+        for (index, topic) in request.topics.enumerated() where TopicName.problem(topic.name) == nil {
+            request.topics[index].partitionIndexes.removeAll {
+                !seen.insert(TopicPartition(topic: topic.name, partition: $0)).inserted
+            }
+        }
+        return request
+    }
+
+    private static func response(
+        to request: DescribeProducersRequest,
+        describe: (String, Int32, inout DescribeProducersResponse.PartitionResponse) -> Void
+    ) -> DescribeProducersResponse {
+        var response = DescribeProducersResponse()
+        response.topics = withoutDuplicates(request).topics.map { asked in
+            var topic = DescribeProducersResponse.TopicResponse()
+            topic.name = asked.name
+            let isValid = TopicName.problem(asked.name) == nil
+            topic.partitions = asked.partitionIndexes.map { index in
+                var result = DescribeProducersResponse.PartitionResponse()
+                result.partitionIndex = index
+                if isValid {
+                    describe(asked.name, index, &result)
+                } else {
+                    result.errorCode = ErrorCode.invalidTopicException.rawValue
+                }
+                return result
+            }
+            return topic
+        }
+        return response
+    }
+
+    private static func describe(
+        _ name: String, _ index: Int32, in topology: Topology,
+        _ result: inout DescribeProducersResponse.PartitionResponse
+    ) {
+        guard let partition = topology.topic(named: name)?.partition(index) else {
+            result.errorCode = topology.error(forMissing: index, ofTopicNamed: name).rawValue
+            result.errorMessage = "This server does not host this topic-partition."
+            return
+        }
+        do throws(Partition.Failure) {
+            let producers = try partition.storage.producers()
+            result.activeProducers = producers.sorted { $0.producerID < $1.producerID }.map { producer in
+                var state = DescribeProducersResponse.ProducerState()
+                (state.producerId, state.producerEpoch) = (producer.producerID, Int32(producer.producerEpoch))
+                (state.lastSequence, state.lastTimestamp) = (
+                    producer.lastSequence, producer.lastTimestamp.milliseconds
+                )
+                state.coordinatorEpoch = producer.coordinatorEpoch
+                state.currentTxnStartOffset = producer.currentTransactionStart.value
+                return state
+            }
+        } catch {
+            (result.errorCode, result.errorMessage) = (error.code.rawValue, error.message)
+        }
+    }
+}

@@ -1,0 +1,97 @@
+import BrokerRuntime
+import CommitLog
+import Partitions
+import Requests
+import Vocabulary
+
+/// Collects what a consumer's fetch would return now.
+struct ConsumerFetches {
+    let loop: LoopEnvironment
+    let reader: PartitionReader
+
+    /// Reads the queued partitions. Those without anything new leave the queue until they change.
+    func collect(_ wait: FetchWait) -> FetchFound {
+        let set = wait.set
+        let bytesMax = wait.maxBytes - wait.forwarded.byteCount
+        var found = FetchFound()
+        wait.remote.loadingBytes = 0
+        // For `minBytes`, a partition that reaches its limit counts as that limit, although batches stay whole.
+        var filledBytes = 0
+        var unknownCount = 0
+        // These go to the end of the queue, so that the first partitions do not starve the others.
+        var served: [Int] = []
+        for slot in set.takeQueue() {
+            if found.byteCount > 0, found.byteCount >= bytesMax {
+                set.enqueue(slot)
+                continue
+            }
+            let limit = max(0, min(bytesMax - found.byteCount, Int(set[slot].maxBytes)))
+            let read = reader.read(
+                slot, of: wait, maxBytes: limit, minOneBatch: found.byteCount + wait.forwarded.byteCount == 0)
+            let entry = set[slot]
+            loop.counters.fetchLooks += 1
+            if read.error != .none, let (leader, topic) = leaderToForward(entry, read.error, wait) {
+                found.remote.append((leader, slot, topic))
+                continue
+            }
+            if read.isRemote {
+                let isServed = RemoteFetches(loop: loop).collect(
+                    read, slot, of: wait, maxBytes: limit,
+                    minOneBatch: found.byteCount + wait.forwarded.byteCount == 0, into: &found)
+                if isServed { served.append(slot) } else { set.enqueue(slot) }
+                continue
+            }
+            if let lookUp = read.lookUp, let partition = entry.partition {
+                found.lookUps.append(
+                    FetchLookUp(slot: slot, partition: partition, offset: entry.fetchOffset, lookUp: lookUp))
+                set.enqueue(slot)
+                continue
+            }
+            if entry.partition == nil && read.error != .notLeaderOrFollower || entry.decision == .denied {
+                // It may be created or permitted soon, so the request keeps waiting for the other partitions.
+                unknownCount += 1
+                set.enqueue(slot)
+                found.parts.append(FetchFound.Part(slot: slot, read: read))
+                continue
+            }
+            found.seen.append((slot, read.highWatermark))
+            let bytes = read.slice?.byteCount ?? 0
+            let hasMore = read.error == .none && entry.fetchOffset < read.bound
+            found.byteCount += bytes
+            filledBytes += read.slice?.isCut ?? hasMore ? max(limit, bytes) : bytes
+            let isUrgent = read.error != .none || read.diverging != nil || read.preferredReplica != .none
+            // A closed segment will not grow, so waiting cannot add bytes.
+            if isUrgent || read.slice?.hasSuccessor == true { found.isDue = true }
+            if isUrgent || read.slice != nil || wait.isIncremental && entry.isNews(read) {
+                found.parts.append(FetchFound.Part(slot: slot, read: read))
+            } else if !hasMore {
+                continue
+            }
+            if read.slice == nil { set.enqueue(slot) } else { served.append(slot) }
+        }
+        for slot in served { set.enqueue(slot) }
+        if filledBytes >= wait.minBytes || unknownCount == set.count { found.isDue = true }
+        return found
+    }
+
+    /// For a partition that the response has no room for. Its leader is not asked, so its offsets are unknown.
+    func readNothing(_ slot: Int, of wait: FetchWait) -> Partition.Read {
+        let read = reader.read(slot, of: wait, maxBytes: 0, minOneBatch: false)
+        let isRemote = wait.set.follower == nil && leaderToForward(wait.set[slot], read.error, wait) != nil
+        return isRemote ? Partition.Read() : read
+    }
+
+    /// The leader, if the error is only about this broker's replica and the client cannot go there itself.
+    private func leaderToForward(_ entry: FetchSet.Entry, _ error: ErrorCode, _ wait: FetchWait) -> (
+        BrokerID, Topic
+    )? {
+        // A follower may lag behind the client, which does not know that it reads from one.
+        let isLocal =
+            [.notLeaderOrFollower, .kafkaStorageError].contains(error)
+            || error == .offsetOutOfRange && entry.partition?.isLed == false
+        guard isLocal, loop.routes.forwards(for: wait.context.origin), let topic = reader.topic(entry.topic),
+            case .to(let leader) = loop.routes.hop(toLeaderOf: topic.id, entry.index)
+        else { return nil }
+        return (leader, topic)
+    }
+}

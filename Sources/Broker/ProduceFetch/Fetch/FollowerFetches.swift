@@ -1,0 +1,136 @@
+import BrokerRuntime
+import CommitLog
+import HashTreeCollections
+import Metadata
+import Partitions
+import Replication
+import Requests
+import Vocabulary
+
+/// The leader's side of replication: records the followers' progress, and collects what to send them.
+struct FollowerFetches {
+    /// The least time between two responses that only update high watermarks.
+    private static let updateIntervalMs: Int64 = 3
+
+    let loop: LoopEnvironment
+    let reader: PartitionReader
+    let writer: PartitionWriter
+    let servesFromFollowers: Bool
+
+    /// Must run before the request reads anything, because it can advance the high watermark.
+    func recordProgress(of follower: BrokerID, _ wait: FetchWait) {
+        let set = wait.set
+        let reports = set.takeReports()
+        // Any client may fetch as a replica, but only a registered broker counts.
+        guard wait.isFromPeer, wait.replicaEpoch >= 0 else { return }
+        guard let registration = loop.topology.image.brokers[follower],
+            registration.epoch == wait.replicaEpoch
+        else {
+            for slot in reports { set.reportAgain(slot) }
+            return
+        }
+        for slot in reports {
+            let entry = set[slot]
+            guard let durable = entry.durable, let partition = partition(of: entry) else { continue }
+            if entry.isSuspect {
+                set[slot].isSuspect = false
+                loop.post(.control(.suspected(partition, from: entry.fetchOffset)))
+            }
+            let report = FollowerReport(
+                end: entry.fetchOffset, durable: durable, start: entry.startOffset,
+                brokerEpoch: wait.replicaEpoch,
+                isBrokerActive: registration.isActive)
+            let result = partition.heard(
+                report, of: follower, currentEpoch: entry.currentLeaderEpoch,
+                lastFetchedEpoch: entry.lastFetchedEpoch, at: loop.now)
+            if let proposal = result.proposal { loop.post(.control(.isrProposed(proposal))) }
+            if result.isDueAgain { set.reportAgain(slot) }
+            writer.wake(result.wake, for: partition)
+        }
+    }
+
+    /// Reads the queued partitions. Unless it streams, one that returns records is not read again until the follower
+    /// names it.
+    func collect(for follower: BrokerID, _ wait: FetchWait) -> FetchFound {
+        let (set, throttle, now) = (wait.set, loop.broker.throttles.leader, loop.now)
+        let throttledUntil = throttle.nextFree(after: now)
+        var found = FetchFound()
+        set.enqueueDeferred(ifDueAt: now)
+        for slot in set.takeQueue() {
+            if found.byteCount >= wait.maxBytes {
+                set.enqueue(slot)
+                continue
+            }
+            let isThrottled = throttle.isLimited && isThrottled(set[slot], follower)
+            if isThrottled, throttledUntil != nil {
+                found.recheckAt = Instant.earliest(found.recheckAt, throttledUntil)
+                set.enqueue(slot)
+                continue
+            }
+            let limit = max(0, min(wait.maxBytes - found.byteCount, Int(set[slot].maxBytes)))
+            let read = reader.read(slot, of: wait, maxBytes: limit, minOneBatch: found.byteCount == 0)
+            if let lookUp = read.lookUp, let partition = set[slot].partition {
+                found.lookUps.append(
+                    FetchLookUp(
+                        slot: slot, partition: partition, offset: set[slot].readOffset, lookUp: lookUp))
+                set.enqueue(slot)
+            } else if read.slice != nil || read.error != .none || read.diverging != nil {
+                found.byteCount += read.slice?.byteCount ?? 0
+                if isThrottled { throttle.charge(read.slice?.byteCount ?? 0, at: now) }
+                found.parts.append(FetchFound.Part(slot: slot, read: read))
+                found.isDue = true
+                set.rest(slot)
+            } else {
+                addWithoutRecords(read, slot, of: wait, to: &found)
+            }
+        }
+        if found.isDue { set.toldAt = now }
+        return found
+    }
+
+    private func addWithoutRecords(
+        _ read: Partition.Read, _ slot: Int, of wait: FetchWait, to found: inout FetchFound
+    ) {
+        let entry = wait.set[slot]
+        let hasChanged = wait.isIncremental && entry.isNews(read)
+        if hasChanged {
+            found.parts.append(FetchFound.Part(slot: slot, read: read))
+            // DeleteRecords waits until the followers have the new log start offset.
+            if entry.toldStartOffset >= 0, entry.toldStartOffset != read.startOffset {
+                found.isDue = true
+            } else if servesFromFollowers {
+                // Consumers at the follower wait for its high watermark. Otherwise the next response carries it.
+                let due = wait.set.toldAt.adding(milliseconds: Self.updateIntervalMs)
+                if loop.now >= due {
+                    found.isDue = true
+                } else {
+                    found.recheckAt = Instant.earliest(found.recheckAt, due)
+                }
+            }
+        }
+        // The slot stays queued while a batch did not fit or records are uncommitted: no append may follow to wake it.
+        let isUncommitted = read.highWatermark < read.bound
+        if hasChanged || entry.readOffset < read.bound
+            || isUncommitted && servesFromFollowers
+        {
+            wait.set.enqueue(slot)
+        } else if isUncommitted {
+            wait.set.enqueueLater(slot)
+        }
+        found.seen.append((slot, read.bound))
+    }
+
+    /// KIP-73.
+    private func isThrottled(_ entry: FetchSet.Entry, _ follower: BrokerID) -> Bool {
+        guard let partition = entry.partition, let topic = loop.topology.topic(id: partition.topicID) else {
+            return false
+        }
+        return topic.config.throttledLeaders.contains(partition.id.partition, on: loop.nodeID)
+            && loop.topology.image.partitions[partition.key]?.isr.contains(follower) != true
+    }
+
+    private func partition(of entry: FetchSet.Entry) -> Partition? {
+        guard case .id(let id) = entry.topic else { return entry.partition }
+        return loop.topology.topic(id: id)?.partition(entry.index)
+    }
+}

@@ -1,0 +1,132 @@
+import BrokerRuntime
+import CommitLog
+import HashTreeCollections
+import Metadata
+import Partitions
+import Requests
+import Vocabulary
+
+/// Reads one partition of a fetch, without blocking on the disk.
+final class PartitionReader {
+    private let loop: LoopEnvironment
+    private let watches: FetchWatches
+    private let authorizer: FetchAuthorizer?
+
+    init(loop: LoopEnvironment, watches: FetchWatches, authorizer: FetchAuthorizer?) {
+        self.authorizer = authorizer
+        self.loop = loop
+        self.watches = watches
+    }
+
+    func read(_ slot: Int, of wait: FetchWait, maxBytes: Int, minOneBatch: Bool) -> Partition.Read {
+        if let error = authorizer?.denial(of: slot, in: wait) { return Partition.Read(error: error) }
+        let entry = wait.set[slot]
+        var found = entry.partition.map { read($0, entry, slot, wait, maxBytes, minOneBatch) }
+        if found?.error != ErrorCode.none {
+            // The replica may have been created or replaced since the entry was resolved.
+            let topic = topic(entry.topic)
+            let current = topic?.partition(entry.index)
+            if current !== entry.partition {
+                if let place = entry.place { watches.remove(place, of: wait.set) }
+                (wait.set[slot].place, wait.set[slot].partition) = (nil, current)
+                found = current.map { read($0, entry, slot, wait, maxBytes, minOneBatch) }
+            }
+            if found == nil {
+                return Partition.Read(
+                    error: error(forMissing: entry, in: topic, isFollower: wait.set.follower != nil))
+            }
+        }
+        return found!
+    }
+
+    func topic(_ key: FetchRequestFrame.TopicKey) -> Topic? {
+        switch key {
+        case .name(let name): loop.topology.topic(named: name.text)
+        case .id(let id): loop.topology.topic(id: id)
+        }
+    }
+
+    private func read(
+        _ partition: Partition, _ entry: FetchSet.Entry, _ slot: Int, _ wait: FetchWait, _ maxBytes: Int,
+        _ minOneBatch: Bool
+    ) -> Partition.Read {
+        if let error = followerError(wait, partition, entry.currentLeaderEpoch) {
+            return Partition.Read(error: error)
+        }
+        var read = partition.read(
+            from: entry.readOffset, maxBytes: maxBytes, minOneBatch: minOneBatch, isolation: wait.isolation,
+            currentEpoch: entry.currentLeaderEpoch, lastFetchedEpoch: entry.epochToCompare,
+            // An HTTP client expects to read what it has just written, and a follower's high watermark lags.
+            followerWillDo: wait.version >= 11 && wait.set.follower == nil && !wait.context.origin.isHTTP,
+            // A consumer stays with the follower in its rack for minutes, however far that falls behind.
+            requiresISR: !wait.rackID.isEmpty)
+        if !wait.rackID.isEmpty, read.error == .none, let replica = preferredReplica(of: partition, for: wait)
+        {
+            (read.preferredReplica, read.slice, read.lookUp, read.isRemote) = (replica, nil, nil, false)
+        }
+        guard var lookUp = read.lookUp else { return read }
+        if wait.minBytes > 1 { lookUp.verified = wait.verified[slot] }
+        lookUp.findsNextOffset = entry.isStreaming
+        read.lookUp = lookUp
+        var outcome = Result(running: lookUp, mayWait: false)
+        // The pages that the pool read may have been evicted again.
+        if outcome.wouldWait, let known = wait.lookedUp[slot], known.wanted.partition === partition,
+            known.wanted.offset == entry.readOffset
+        {
+            outcome = known.outcome
+            // Earlier partitions have used up the room since.
+            if case .success(let slice?) = outcome, slice.byteCount > maxBytes, !minOneBatch {
+                outcome = .success(nil)
+            }
+        }
+        if !outcome.wouldWait { read.found(outcome) }
+        if wait.minBytes > 1, let slice = read.slice { wait.verified[slot] = slice }
+        if read.isDamaged { loop.post(.control(.suspected(partition, from: entry.readOffset))) }
+        // Clients retry a storage error silently, which is right only if another replica can repair the batch.
+        if case .failure(.corrupted) = outcome,
+            loop.topology.image.partition(partition.topicID, entry.index)?.replicas.count == 1
+        {
+            read.error = .corruptMessage
+        }
+        return read
+    }
+
+    /// A leader that does not know the follower as a replica may have older metadata.
+    private func followerError(_ wait: FetchWait, _ partition: Partition, _ epoch: LeaderEpoch) -> ErrorCode?
+    {
+        guard let follower = wait.set.follower, partition.refusalToWrite(inSyncMin: 0) == nil else {
+            return nil
+        }
+        if !partition.isFollower(follower) {
+            return epoch == .unknown ? .notLeaderOrFollower : .unknownLeaderEpoch
+        }
+        let registered = loop.topology.image.brokers[follower]?.epoch ?? -1
+        return wait.replicaEpoch >= 0 && wait.replicaEpoch < registered ? .notLeaderOrFollower : nil
+    }
+
+    /// An in-sync replica in the consumer's rack, if this broker leads and is in another (KIP-392).
+    private func preferredReplica(of partition: Partition, for wait: FetchWait) -> BrokerID? {
+        let (image, rack) = (loop.topology.image, wait.rackID.exact)
+        guard wait.set.follower == nil, rack != loop.broker.config.rack?.exact,
+            loop.broker.config.sendsConsumersToTheirRack,
+            partition.refusalToWrite(inSyncMin: 0) == nil
+        else { return nil }
+        return image.partition(partition.topicID, partition.id.partition)?.isr.first { id in
+            id != loop.nodeID && image.demotions[id] == nil
+                && image.brokers[id].map { $0.rack?.exact == rack && !$0.isFenced } == true
+        }
+    }
+
+    private func error(forMissing entry: FetchSet.Entry, in topic: Topic?, isFollower: Bool) -> ErrorCode {
+        // A follower may create its log before the leader does. An unknown partition is looked up again.
+        if isFollower, let topic { return topic.error(without: entry.index) }
+        switch entry.topic {
+        case .name(let name):
+            return isFollower
+                ? .unknownTopicOrPartition
+                : loop.topology.error(forMissing: entry.index, ofTopicNamed: name.text)
+        case .id(let id):
+            return isFollower ? .unknownTopicId : loop.topology.error(forMissing: entry.index, ofTopicID: id)
+        }
+    }
+}

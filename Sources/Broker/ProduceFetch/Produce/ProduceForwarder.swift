@@ -1,0 +1,89 @@
+import BrokerRuntime
+import Client
+import Messages
+import Partitions
+import Requests
+import Vocabulary
+
+/// Sends each leader its part of a Produce request, and merges the results.
+struct ProduceForwarder {
+    unowned let loop: LoopEnvironment
+    unowned let peers: PeerConnections
+    unowned let responder: ProduceResponder
+
+    /// Must be called before the connection's next request begins, so that the leader gets the batches in order.
+    func forward(_ pending: PendingProduce, _ body: UnsafeMutableRawBufferPointer) {
+        let admitted = pending.remoteBatches.filter { responder.admitForForwarding($0, of: pending) }
+        pending.remoteBatches = []
+        let byLeader = Dictionary(grouping: admitted, by: \.leader)
+        for leader in byLeader.keys.sorted() { send(byLeader[leader]!, of: pending, body, to: leader) }
+    }
+
+    private func send(
+        _ batches: [RemoteBatch], of pending: PendingProduce, _ body: UnsafeMutableRawBufferPointer,
+        to leader: BrokerID
+    ) {
+        var topics: [ProduceCall.Topic] = []
+        for batch in batches {
+            let records = batch.records.map { Array(body[$0]) } ?? []
+            let part = ProduceCall.Part(index: pending.results[batch.result].index, records: records)
+            if topics.last?.id == batch.topic.id {
+                topics[topics.count - 1].parts.append(part)
+            } else {
+                topics.append(ProduceCall.Topic(name: batch.topic.name, id: batch.topic.id, parts: [part]))
+            }
+        }
+        let byteCount = batches.reduce(0) { $0 + ($1.records?.count ?? 0) }
+        pending.beginRemoteWait(byteCount: byteCount)
+        if pending.acks == 0 { pending.connection.client.hasForwardedWithoutAcks = true }
+        // With acks=0 the leader's error must still close the client's connection.
+        let call = ProduceCall(
+            acks: pending.acks == 0 ? 1 : pending.acks, timeoutMs: pending.timeoutMs, topics: topics,
+            versionMax: pending.version, transactionalID: pending.transactionalID)
+        let results = batches.map(\.result)
+        peers.forward(call, for: pending.context, to: leader, waitMs: pending.timeoutMs) {
+            (outcome: Result<ProduceResponse, PeerFailure>) in
+            switch outcome {
+            case .success(let response): merge(response, into: results, of: pending)
+            case .failure(let failure): for result in results { reject(result, of: pending, failure) }
+            }
+            pending.endRemoteWait(byteCount: byteCount, loop.turn)
+            responder.respondIfComplete(pending)
+        }
+    }
+
+    private func merge(_ response: ProduceResponse, into results: [Int], of pending: PendingProduce) {
+        let parts = response.responses.flatMap(\.partitionResponses)
+        for (position, result) in results.enumerated() {
+            guard position < parts.count, parts[position].index == pending.results[result].index else {
+                responder.reject(
+                    pending, result, .requestTimedOut,
+                    "the leader's response to the forwarded request omits this partition")
+                continue
+            }
+            let part = parts[position]
+            var merged = pending.results[result]
+            (merged.error, merged.message) = (
+                ErrorCode(rawValue: part.errorCode) ?? .unknownServerError, part.errorMessage
+            )
+            merged.badRecords = part.recordErrors.map { ($0.batchIndex, $0.batchIndexErrorMessage ?? "") }
+            (merged.baseOffset, merged.startOffset) = (Offset(part.baseOffset), Offset(part.logStartOffset))
+            merged.appendTime = Timestamp(milliseconds: part.logAppendTimeMs)
+            pending.results[result] = merged
+            responder.noteLeaderResult(pending, result)
+        }
+        pending.throttleMs = max(pending.throttleMs, response.throttleTimeMs)
+    }
+
+    private func reject(_ result: Int, of pending: PendingProduce, _ failure: PeerFailure) {
+        switch failure {
+        case .unsent(let reason):
+            responder.reject(
+                pending, result, .notLeaderOrFollower, "the partition's leader cannot be reached: \(reason)")
+        // NOT_LEADER_OR_FOLLOWER would claim that nothing was written.
+        case .unanswered(let reason):
+            responder.reject(
+                pending, result, .requestTimedOut, "the partition's leader did not respond: \(reason)")
+        }
+    }
+}

@@ -1,0 +1,416 @@
+package import BrokerRuntime
+import CommitLog
+import Consensus
+package import Coordination
+import HashTreeCollections
+import Metadata
+package import Partitions
+package import Vocabulary
+
+/// This broker's part in the quorum that keeps the cluster's metadata and the znodes.
+///
+/// The way of a change: asked here or by another broker (`LeaderQuestions`) → decided on the leader (`Office`) → in the log and on its way to
+/// the others (`LogReplica`, `PeerLinks`) → committed → applied on every broker (`ClusterState`) → answered by the broker that was asked.
+///
+/// Each part may call those made before it. What it has for others stands in a row of its own, and `settle` carries it there.
+package final class QuorumMember {
+    package let config: BrokerConfig
+    let clusterID: String
+    let turn: LoopTurn
+    package let state: ClusterState
+    let replica: LogReplica
+    let office: Office
+    let links: PeerLinks
+    let questions: LeaderQuestions
+    let membership: Membership
+    private let health: HealthExchange
+    var requests = QuorumRequests()
+    private var lostBrokers = LostBrokers()
+    /// The leader's commit offset when contact was regained. The broker may have been fenced below it.
+    private var resumedAt: Offset = 0
+    private var watch = QuorumWatch()
+    private let shared: QuorumShared
+    private let startupSecurity: StartupSecurity
+    /// The history of the applied metadata, as peers were last told.
+    private var announced: ClusterHistory?
+    private var chance: SeededGenerator
+    private var forClients = Queue<ClientNews>()
+    private var clientAnswers = Queue<ClientNews>()
+
+    @_optimize(none)
+    init(
+        _ broker: Broker, _ found: QuorumFound, _ storage: StorageGuard, _ state: ClusterState, me: ReplicaKey,
+        chance: SeededGenerator, turn: LoopTurn
+    ) throws(LogError) {
+        self.chance = chance
+        self.state = state
+        self.turn = turn
+        config = broker.config
+        clusterID = broker.clusterID
+        shared = broker.quorum
+        startupSecurity = broker.startupSecurity
+        announced = state.metadata.committed.history
+        replica = LogReplica(me, found, storage, config.quorum, chance: self.chance.split(), turn: turn)
+        try replica.alignLog()
+        office = Office(config, clusterID: clusterID, state, replica, turn: turn)
+        links = PeerLinks(me, clusterID: clusterID, config, chance: self.chance.split(), turn: turn)
+        questions = LeaderQuestions(office, replica, links, state, firstID: self.chance.next(), turn: turn)
+        membership = Membership(
+            config, state, replica, office, questions, broker.quorum, turn: turn)
+        health = HealthExchange(broker, office, links, membership, turn: turn)
+        links.aim(at: replica.voters, leader: nil)
+        shareVoters()
+    }
+
+    private func shareVoters() {
+        shared.voters = replica.voters.voters.map { QuorumSettings.Place(id: $0.key.id, host: $0.host, port: $0.port) }
+    }
+
+    // MARK: - What the loop calls
+
+    /// Does what is due.
+    /// - Returns: whether there is more to do at once.
+    package func advance() -> Bool {
+        replica.advance()
+        settle()
+        links.dialWhatIsDue()
+        questions.expire()
+        health.advance()
+        office.advance(session: membership.session)
+        lookForLostBrokers()
+        membership.advance()
+        let isBusy = replica.keepSnapshots(of: state)
+        settle()
+        reportAbandonedTransfers()
+        let hasQuorum = hasLeader && !isUnheard && replica.failure == nil
+        let isCatchingUp = replica.raft.trust != .verified || state.applied < resumedAt || membership.isMovingVote
+        shared.publish(hasQuorum: hasQuorum, isCatchingUp: isCatchingUp)
+        watch.advance(hasQuorum: hasQuorum, replica, links, turn: turn)
+        return isBusy
+    }
+
+    package var nextWake: Instant? {
+        let asReplica = replica.nextWake
+        // One that takes no part has nothing to be in time for but its connections.
+        let asMember = asReplica == nil ? nil : min(membership.nextWake, health.nextWake, watch.nextWarning ?? .distantFuture)
+        return [asReplica, asMember, office.nextWake, links.nextDial, office.isServing ? lostBrokers.nextLook : nil, questions.nextExpiry, requests.transfers.nextDeadline].compactMap { $0 }.min()
+    }
+
+    /// The leader has no connection to some: their processes may be gone.
+    private func lookForLostBrokers() {
+        guard let due = lostBrokers.nextLook, due <= turn.now.instant else { return }
+        guard replica.isLeading else { return lostBrokers.forget() }
+        guard office.isServing else { return }  // Soon.
+        let image = state.metadata.committed
+        let lost = image.brokersByID.filter { !$0.isFenced && $0.id != config.nodeID && !links.isLinked(to: $0.id) }
+        let reachable = lost.compactMap { broker -> (id: BrokerID, address: PeerAddress)? in
+            let voter = replica.voters.voters.first { $0.key.id == broker.id }
+            let address = voter.map { PeerAddress(host: $0.host, port: $0.port) } ?? image.ownAddress(of: broker)
+            return address.map { (broker.id, $0) }
+        }
+        for dial in lostBrokers.look(for: reachable, at: turn.now.instant) { turn.emit(.dial(dial)) }
+    }
+
+    /// The end of a turn: what was decided in it goes to the log, to the others, and to the disk by one sync.
+    package func endTurn() {
+        office.flush()
+        settle()
+        replica.takeSync()
+        settle()
+    }
+
+    package func synced(_ outcome: SyncOutcome) {
+        switch outcome.owner {
+        case .journal, .journalGrowth: invariantFailed("a journal fsync was misrouted to the quorum loop")
+        case .metadataLog(let sync): replica.synced(sync, outcome.error)
+        case .snapshot(let end): replica.snapshotSynced(end: end, outcome.error)
+        case .partition: invariantFailed("a partition fsync was misrouted to the quorum loop")
+        }
+        settle()
+    }
+
+    /// Goes on with what there was no room for on the way to others.
+    package func sendWhereThereIsRoom() {
+        for key in links.takeThoseWithRoom() { replicate(to: key) }
+        questions.sendWhereThereIsRoom()
+        settle()
+    }
+
+    /// Lets go of the log in order; what others wait for they will ask of the next leader.
+    package func shutdown() {
+        endTurn()
+        do throws(LogError) {
+            try replica.log.close()
+        } catch {
+            turn.log(.error, "Failed to close the metadata log cleanly.", [("reason", "\(error)")])
+        }
+    }
+
+    // MARK: - Other replicas
+
+    /// Another broker has connected.
+    package func open(_ connection: BrokerConnection) { links.open(connection, dialed: nil, voters: replica.voters, lineage) }
+
+    /// A connection that this broker dialed stands.
+    /// - Returns: false when nobody waits for it any more.
+    package func dialed(_ token: UInt64, _ connection: BrokerConnection) -> Bool {
+        if lostBrokers.ended(token) != nil { return false }  // It lives.
+        guard let address = links.dialed(token), replica.failure == nil else { return false }
+        connection.isExemptFromIdle = true
+        links.open(connection, dialed: address, voters: replica.voters, lineage)
+        return true
+    }
+
+    package func dialFailed(_ token: UInt64, _ failure: DialFailure) {
+        guard let id = lostBrokers.ended(token) else { return links.dialFailed(token, failure) }
+        if failure.isRefused, !links.isLinked(to: id) { office.processEnded(of: id) }
+    }
+
+    /// Whether a frame may announce that length.
+    package func isAcceptable(frameLength: Int, on connection: BrokerConnection) -> Bool {
+        links.isAcceptable(frameLength: frameLength, on: connection)
+    }
+
+    package func closed(_ connection: BrokerConnection) {
+        guard let key = links.closed(connection) else { return }
+        if !links.isLinked(to: key.id), state.metadata.committed.brokers[key.id]?.isActive == true {
+            shared.lostPeers.disconnected(key.id, at: turn.now.instant)
+        }
+        lostBrokers.lookSoon(at: turn.now.instant)
+        // What was sent on it may be lost, on the other connection too if that one takes its place.
+        replica.step(links.link(to: key) == nil ? .connectionLost(to: key) : .connected(to: key))
+        questions.closed(connection.id)
+        settle()
+    }
+
+    /// Handles the next frame.
+    /// - Returns: how many bytes are done with; 0 when no frame is whole.
+    package func received(_ connection: BrokerConnection, _ bytes: UnsafeRawBufferPointer) -> Int {
+        guard let link = links[connection.id] else { return bytes.count }
+        var consumed = 0
+        if let frame = links.takeFrame(from: bytes, &consumed, on: link) {
+            handle(frame, from: link)
+            settle()
+        }
+        return consumed
+    }
+
+    private func handle(_ frame: PeerFrame, from link: PeerLink) {
+        switch frame {
+        case .sasl(let message):
+            let credentials = ImageCredentials(securityImage, config.security)
+            links.authenticate(link, message, credentials: credentials, voters: replica.voters, lineage)
+        case .hello(let hello): if links.admit(link, image: securityImage) { greeted(link, hello) }
+        case .raft(let message, let payload):
+            guard let key = link.key else { return }
+            if let flaw = replica.received(message, payload, from: key) { links.refuse(link, flaw) }
+        case .ask(let id, .join(var ask)):
+            ask.metadataDirectory = link.key?.directory
+            questions.ask(.join(ask), for: .peer(connection: link.connection.id, id: id))
+        case .ask(let id, let question): questions.ask(question, for: .peer(connection: link.connection.id, id: id))
+        case .answer(let id, let answer): questions.answered(id, answer)
+        case .health(let report, let sentAt): health.received(report, sentAt: sentAt, on: link)
+        case .clock(let time, let isAgreed, let sentAt): health.received(time, isAgreed: isAgreed, reportSentAt: sentAt, on: link)
+        }
+    }
+
+    private func greeted(_ link: PeerLink, _ hello: PeerHello) {
+        guard let greeting = links.greeted(link, hello, voters: replica.voters, lineage) else { return }
+        if case .conflict(let conflict) = greeting { return stopIfOutvoted(conflict, by: hello) }
+        if let details = hello.details { replica.checkStorage(against: details) }
+        guard case .connected(let key) = greeting else { return }
+        shared.lostPeers.connected(key.id)
+        if replica.leader == nil {
+            links.told(hello.voters)
+            links.aim(at: replica.voters, leader: nil)
+        }
+        replica.step(.connected(to: key))
+        if key == replica.leader { leaderInReach() }
+    }
+
+    @_optimize(none)
+    private func stopIfOutvoted(_ conflict: Lineage.Conflict, by hello: PeerHello) {
+        // A wiped or restored founder can elect itself, unaware that the quorum has grown.
+        let isOutgrown = replica.voters.keys == [replica.me] && hello.voters.count > 1
+        let isPeerOutgrown = hello.voters.count == 1 && replica.voters.voters.count > 1
+        switch conflict {
+        case .peerSuperseded: break
+        case .superseded: replica.stop(conflict.explanation)
+        case .unrelated: if isOutgrown, state.metadata.image.topics.isEmpty { replica.stop(conflict.explanation) }
+        case .forked:
+            // The branch that has a quorum stays available.
+            guard hello.details?.isLeader == true, !isPeerOutgrown, replica.leader == nil || isOutgrown else { return }
+            replica.stopAtFork(leader: hello.key.id)
+        }
+    }
+
+    private var securityImage: ClusterImage { startupSecurity.image(insteadOf: state.metadata.committed) }
+
+    private var lineage: Lineage { Lineage(state.metadata.committed, replica) }
+
+    private func send(_ message: RaftMessage, to key: ReplicaKey) {
+        guard let link = links.link(to: key) else { return }
+        guard message.isProvisional, link.version < 4 else { return links.send(.raft(message, payload: []), on: link) }
+        // The peer would count the vote in full, which is safe only where an election needs every voter.
+        if replica.voters.voters.count == 2, link.voterCount == 2 { links.send(.raft(RaftMessage(term: message.term, message.body), payload: []), on: link) }
+    }
+
+    private func replicate(to key: ReplicaKey) { links.send(to: key) { replica.nextFrame(to: key) } }
+
+    // MARK: - From part to part
+
+    /// What changed comes before all answers: one that is given lets its client read the state as it is now.
+    package func takeClientNews() -> ClientNews? { forClients.popFirst() ?? clientAnswers.popFirst() }
+
+    func tell(_ news: QuorumNews) { turn.emit(.post(.control(.quorum(news)))) }
+
+    /// Carries what each part has for others to them, until none has anything.
+    ///
+    /// The leader's answers come before its next messages: a broker that learns first that the leader is gone would give up on them.
+    /// What is for this broker's own comes last: it is given on the state that shows it.
+    func settle() {
+        while true {
+            if let (asker, answer) = office.takeAnswer() {
+                questions.answer(asker, answer)
+            } else if let news = replica.takeNews() {
+                handle(news)
+            } else if let (asker, answer) = questions.takeAnswer() {
+                deliver(answer, to: asker)
+            } else {
+                return
+            }
+        }
+    }
+
+    private func handle(_ news: ReplicaNews) {
+        switch news {
+        case .send(let message, let key): send(message, to: key)
+        case .replicate(let key): replicate(to: key)
+        case .committed(let entries): apply(entries)
+        case .replaced(let snapshot): replaceState(by: snapshot)
+        case .leaderChanged: leaderChanged()
+        case .resigned: office.leaderChanged()
+        case .wasDeaf: links.closeAll()
+        case .readReady(let id, let index): office.proved(id, index)
+        case .readRefused(let id): office.refused(id)
+        case .votersWanted(let voters): office.proposeVoters(voters)
+        case .votersChanged:
+            links.aim(at: replica.voters, leader: replica.leader)
+            shareVoters()
+        case .voterChangeEnded(let outcome): office.voterChangeEnded(outcome)
+        case .transferEnded(let isDone):
+            office.transferEnded(isDone)
+            if !isDone { questions.askAgain() }
+        case .snapshotEnded(let outcome): snapshotEnded(outcome)
+        case .failed(let why): withdraw(why, telling: .failed(why))
+        case .stopped(let why): withdraw(why, telling: .mustStop(why))
+        }
+    }
+
+    private func leaderChanged() {
+        if replica.isLeading { links.announceElection(voters: replica.voters, lineage) }
+        office.leaderChanged()
+        lostBrokers.lookSoon(at: turn.now.instant)
+        questions.giveUpUnderWay()
+        tell(.leader(replica.leader?.id ?? .none))
+        links.aim(at: replica.voters, leader: replica.leader)
+        leaderInReach()
+    }
+
+    /// Questions may have waited for that.
+    private func leaderInReach() {
+        membership.tellHeard()
+        questions.askAgain()
+    }
+
+    private func withdraw(_ why: String, telling news: QuorumNews) {
+        office.leaderChanged()
+        links.closeAll()
+        questions.giveUpUnderWay()
+        snapshotEnded(.failure(AdminRefusal(why)))
+        forClients.append(.dropAll("this broker can no longer use the metadata log"))
+        tell(news)
+    }
+
+    // MARK: - The state
+
+    /// What is committed takes effect: the same on every broker, in the log's order.
+    private func apply(_ entries: [LoggedEntry]) {
+        var facts: [MetadataRecord] = []
+        for entry in entries {
+            let changes = state.apply(entry)
+            guard case .transaction(let transaction) = entry.entry else { continue }
+            facts += transaction.metadata
+            switch transaction.coordination {
+            case .sessionClosed(let id): sessionEnded(id)
+            case .sessionMoved(let id, let broker, _): forClients.append(.sessionMoved(id, to: broker))
+            case .importStep(.publish, let session): forClients.append(.imported(by: session))
+            case .writes, .sessionCreated, .importStep, nil: break
+            }
+            if !changes.isEmpty { forClients.append(.changed(changes, zxid: state.zxid)) }
+        }
+        if !facts.isEmpty {
+            state.metadata.committed(upTo: Offset(state.applied.value - 1))
+            tell(.committed(state.metadata.committed, facts, state.applied))
+        }
+        if office.beginIfReady() { leaderInReach() }
+        stateMoved()
+    }
+
+    private func sessionEnded(_ id: Int64) {
+        office.tracker.remove(id)
+        membership.sessionEnded(id)
+        forClients.append(.sessionEnded(id))
+    }
+
+    private func stateMoved() {
+        if announced != state.metadata.committed.history {
+            announced = state.metadata.committed.history
+            links.announce(voters: replica.voters, lineage)
+        }
+        membership.stateMoved()
+        office.stateMoved()
+        questions.stateMoved()
+    }
+
+    /// Everything jumps; whoever watches hears of it by looking again.
+    private func replaceState(by snapshot: SnapshotState) {
+        state.replace(by: snapshot, seed: chance.next())
+        membership.stateReplaced()
+        // What its clients watched may have changed unseen: they come back and say what they saw last.
+        forClients.append(.dropAll("this broker installed a snapshot from the leader"))
+        tell(.replaced(state.metadata.committed))
+        stateMoved()
+    }
+
+    // MARK: - Answers
+
+    private func deliver(_ answer: PeerAnswer, to asker: Asker) {
+        switch asker {
+        case .client(let connection, let request):
+            clientAnswers.append(.answered(connection: connection, request: request, answer))
+        case .control(let id, let bytes): commandEnded(id, bytes: bytes, answer.outcome)
+        case .kafka(let completion):
+            if case .quorum(let reply) = answer.outcome { completion(reply) } else { completion(.refused(.notController, QuorumNews.noLeader.message)) }
+        case .admin(let id): wishEnded(id, answer.outcome)
+        case .callback(let completion): completion(answer.outcome)
+        case .membership(let step):
+            if step == .heard, isUnheard { resumedAt = answer.index }
+            if let news = membership.answered(step, answer) { tell(news) }
+        case .peer, .nobody: break
+        }
+    }
+}
+
+/// What the quorum has for the ZooKeeper clients of this broker, in order.
+package enum ClientNews {
+    /// To be told to who watches, before any answer that shows it.
+    case changed([ZnodeChange], zxid: Int64)
+    /// Znodes appeared without watch events.
+    case imported(by: Int64)
+    case sessionEnded(Int64)
+    case sessionMoved(Int64, to: BrokerID)
+    case answered(connection: UInt64, request: UInt64, PeerAnswer)
+    /// Nobody can be served as before.
+    case dropAll(String)
+}

@@ -1,0 +1,67 @@
+package import BrokerRuntime
+import CoordinatorRuntime
+import Groups
+package import Messages
+package import Requests
+package import Vocabulary
+
+/// ConsumerGroupDescribe (69): groups of the consumer protocol (KIP-848).
+package final class ConsumerGroupDescribeHandler: APIHandler {
+    private typealias Described = ConsumerGroupDescribeResponse.DescribedGroup
+
+    private let groups: GroupCoordinator
+
+    package init(groups: GroupCoordinator) { self.groups = groups }
+
+    /// `route` checks each group.
+    @_optimize(none)
+    package static func accesses(of request: ConsumerGroupDescribeRequest, version: Int16) -> [Access] { [] }
+
+    @_optimize(none)
+    package static func route(_ request: ConsumerGroupDescribeRequest, with router: Router) -> Route<
+        ConsumerGroupDescribeRequest
+    > {
+        Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
+    }
+
+    @_optimize(none)
+    package static func errorResponse(
+        to request: ConsumerGroupDescribeRequest, _ error: ErrorCode, version: Int16
+    ) -> ConsumerGroupDescribeResponse {
+        var response = ConsumerGroupDescribeResponse()
+        response.groups = request.groupIds.uniqued { $0 }.map { Described(of: $0, error) }
+        return response
+    }
+
+    @_optimize(none)
+    package func handle(
+        _ request: ConsumerGroupDescribeRequest, _ reply: Reply<ConsumerGroupDescribeResponse>
+    ) {
+        guard groups.supportsConsumerProtocol else { return reply.fail(.unsupportedVersion) }
+        let found = Described.collect(
+            request.groupIds, from: groups, for: reply.context,
+            includesOperations: request.includeAuthorizedOperations
+        ) { machine, group in
+            var described = machine.describeConsumers(group)
+            described.rebalances = (request.includeRebalances ? machine.rebalances(of: group) : []).map {
+                var entry = ConsumerGroupDescribeResponse.Rebalance()
+                (entry.epoch, entry.time, entry.cause) = ($0.epoch, $0.at.milliseconds, $0.cause)
+                return entry
+            }
+            return described
+        }
+        var response = ConsumerGroupDescribeResponse()
+        response.groups = found.groups
+        groups.runtime.respond(reply, response, after: found.dependencies)
+    }
+}
+
+extension ConsumerGroupDescribeResponse.DescribedGroup: GroupDescription {
+    /// The names of subscriptions count too, although Kafka checks only the assignments.
+    var topicNames: [String] {
+        members.flatMap { member -> [String] in
+            let assigned = member.assignment.topicPartitions + member.targetAssignment.topicPartitions
+            return assigned.map(\.topicName) + member.subscribedTopicNames
+        }
+    }
+}

@@ -1,0 +1,89 @@
+package import BrokerRuntime
+import CoordinatorRuntime
+import Groups
+package import Messages
+package import Requests
+package import Vocabulary
+
+/// DeleteGroups (42). Source: KIP-229.
+package final class DeleteGroupsHandler: APIHandler {
+    private let groups: GroupCoordinator
+    private let shares: ShareGroupAdmin
+
+    package init(groups: GroupCoordinator, shares: ShareGroupAdmin) {
+        self.groups = groups
+        self.shares = shares
+    }
+
+    /// `route` checks each group.
+    @_optimize(none)
+    package static func accesses(of request: DeleteGroupsRequest, version: Int16) -> [Access] { [] }
+
+    @_optimize(none)
+    package static func route(_ request: DeleteGroupsRequest, with router: Router) -> Route<
+        DeleteGroupsRequest
+    > {
+        var request = request
+        request.groupsNames = request.groupsNames.uniqued { $0 }
+        return Route(request, items: \.groupsNames, results: \.results, .toCoordinator) {
+            router.denial(of: Access(.delete, group: $0)) ?? router.coordinator(.group, of: $0)
+        }
+    }
+
+    @_optimize(none)
+    package static func errorResponse(to request: DeleteGroupsRequest, _ error: ErrorCode, version: Int16)
+        -> DeleteGroupsResponse
+    {
+        var response = DeleteGroupsResponse()
+        response.results = request.groupsNames.uniqued { $0 }.map { result(of: $0, error) }
+        return response
+    }
+
+    @_optimize(none)
+    package func handle(_ request: DeleteGroupsRequest, _ reply: Reply<DeleteGroupsResponse>) {
+        var dependencies: [ShardState] = []
+        var shareGroups: Set<ExactText> = []
+        var response = DeleteGroupsResponse()
+        response.results = request.groupsNames.uniqued { $0 }.map { group in
+            switch groups.runtime.shard(for: group, writes: true) {
+            case .failure(let error): return Self.result(of: group, error)
+            case .success(let shard) where shard.machine.shares.contains(group):
+                shareGroups.insert(group.exact)
+                return Self.result(of: group, .none)
+            case .success(let shard):
+                let error = shard.machine.delete(group)
+                groups.runtime.flush(shard)
+                dependencies.append(shard.state(of: group))
+                return Self.result(of: group, error)
+            }
+        }
+        var pendingCount = shareGroups.count
+        if pendingCount == 0 { return groups.runtime.respond(reply, response, after: dependencies) }
+        for (index, result) in response.results.enumerated() where shareGroups.contains(result.groupId.exact)
+        {
+            shares.delete(result.groupId) { [unowned self] error in
+                response.results[index].errorCode = error.rawValue
+                pendingCount -= 1
+                if pendingCount == 0 { groups.runtime.respond(reply, response, after: dependencies) }
+            }
+        }
+    }
+
+    private static func result(of group: String, _ error: ErrorCode)
+        -> DeleteGroupsResponse.DeletableGroupResult
+    {
+        var result = DeleteGroupsResponse.DeletableGroupResult()
+        (result.groupId, result.errorCode) = (group, error.rawValue)
+        return result
+    }
+}
+
+extension DeleteGroupsHandler: AuditedHandler {
+    package static func changes(
+        _ request: DeleteGroupsRequest, _ response: DeleteGroupsResponse, version: Int16
+    ) -> [AdminChange] {
+        response.results.map {
+            AdminChange(Access(.delete, group: $0.groupId), "delete group", error: $0.errorCode)
+        }
+    }
+}

@@ -1,0 +1,55 @@
+package import BrokerRuntime
+import Groups
+package import Messages
+package import Requests
+package import Vocabulary
+
+/// OffsetCommit (8). Unlike the other group APIs, it accepts the empty group id.
+package final class OffsetCommitHandler: APIHandler {
+    private let groups: GroupCoordinator
+
+    package init(groups: GroupCoordinator) { self.groups = groups }
+
+    /// `route` checks each topic.
+    @_optimize(none)
+    package static func accesses(of request: OffsetCommitRequest, version: Int16) -> [Access] {
+        [Access(.read, group: request.groupId)]
+    }
+
+    package static func route(_ request: OffsetCommitRequest, with router: Router) -> Route<
+        OffsetCommitRequest
+    > {
+        let coordinator = router.coordinator(.group, of: request.groupId)
+        guard router.hasAuthorizer, !request.topics.isEmpty else {
+            return Route(to: coordinator, .toCoordinator)
+        }
+        return Route(request, topics: \.topics, \.partitions, results: \.topics, \.partitions, .toCoordinator)
+        {
+            router.denial(of: Access(.read, topic: $0.name, id: $0.topicId))
+        } destination: { _, _ in
+            coordinator
+        }
+    }
+
+    @_optimize(none)
+    package static func errorResponse(to request: OffsetCommitRequest, _ error: ErrorCode, version: Int16)
+        -> OffsetCommitResponse
+    {
+        var response = OffsetCommitResponse()
+        response.topics = request.topics.map { asked in
+            var topic = OffsetCommitResponse.OffsetCommitResponseTopic()
+            (topic.name, topic.topicId) = (asked.name, asked.topicId)
+            topic.partitions = asked.partitions.map { partition in
+                var result = OffsetCommitResponse.OffsetCommitResponsePartition()
+                (result.partitionIndex, result.errorCode) = (partition.partitionIndex, error.rawValue)
+                return result
+            }
+            return topic
+        }
+        return response
+    }
+
+    package func handle(_ request: OffsetCommitRequest, _ reply: Reply<OffsetCommitResponse>) {
+        groups.update(request.groupId, request, reply) { $0.commit(request, version: reply.version) }
+    }
+}

@@ -1,0 +1,75 @@
+package import BrokerRuntime
+import Groups
+package import Messages
+package import Requests
+package import Vocabulary
+
+/// OffsetDelete (47). Source: KIP-496.
+package final class OffsetDeleteHandler: APIHandler {
+    private let groups: GroupCoordinator
+
+    package init(groups: GroupCoordinator) { self.groups = groups }
+
+    /// `handle` checks each topic.
+    @_optimize(none)
+    package static func accesses(of request: OffsetDeleteRequest, version: Int16) -> [Access] {
+        [Access(.delete, group: request.groupId)]
+    }
+
+    package static func route(_ request: OffsetDeleteRequest, with router: Router) -> Route<
+        OffsetDeleteRequest
+    > {
+        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
+    }
+
+    @_optimize(none)
+    package static func errorResponse(to request: OffsetDeleteRequest, _ error: ErrorCode, version: Int16)
+        -> OffsetDeleteResponse
+    {
+        var response = OffsetDeleteResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    package func handle(_ request: OffsetDeleteRequest, _ reply: Reply<OffsetDeleteResponse>) {
+        if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
+        let permissions = groups.permissions(for: reply.context)
+        var allowed = request
+        var denied: [OffsetDeleteResponse.OffsetDeleteResponseTopic] = []
+        allowed.topics = request.topics.filter { asked in
+            guard let error = permissions.denial(of: Access(.read, topic: asked.name)) else { return true }
+            var topic = OffsetDeleteResponse.OffsetDeleteResponseTopic()
+            topic.name = asked.name
+            topic.partitions = asked.partitions.map { partition in
+                var result = OffsetDeleteResponse.OffsetDeleteResponsePartition()
+                (result.partitionIndex, result.errorCode) = (partition.partitionIndex, error.rawValue)
+                return result
+            }
+            denied.append(topic)
+            return false
+        }
+        groups.update(request.groupId, request, reply) { [allowed, denied] in
+            var response = $0.deleteOffsets(allowed)
+            if response.errorCode == 0 { response.topics += denied }
+            return response
+        }
+    }
+}
+
+extension OffsetDeleteHandler: AuditedHandler {
+    package static func changes(
+        _ request: OffsetDeleteRequest, _ response: OffsetDeleteResponse, version: Int16
+    ) -> [AdminChange] {
+        let access = Access(.delete, group: request.groupId)
+        guard response.errorCode == 0 else {
+            return [AdminChange(access, "delete offsets", error: response.errorCode)]
+        }
+        return response.topics.flatMap { topic in
+            let byError = Dictionary(grouping: topic.partitions, by: \.errorCode)
+            return byError.keys.sorted().map { error in
+                let partitions = byError[error]!.map(\.partitionIndex)
+                return AdminChange(access, "delete offsets of \(topic.name) \(partitions)", error: error)
+            }
+        }
+    }
+}

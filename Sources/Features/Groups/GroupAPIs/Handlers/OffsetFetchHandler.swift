@@ -1,0 +1,175 @@
+package import BrokerRuntime
+import CoordinatorRuntime
+import Groups
+package import Messages
+package import Requests
+package import Vocabulary
+
+/// OffsetFetch (9). From version 8, a request can name several groups (KIP-709).
+package final class OffsetFetchHandler: APIHandler {
+    private let groups: GroupCoordinator
+
+    package init(groups: GroupCoordinator) { self.groups = groups }
+
+    /// From version 8, `route` checks each group. `handle` checks the topics.
+    @_optimize(none)
+    package static func accesses(of request: OffsetFetchRequest, version: Int16) -> [Access] {
+        version >= 8 ? [] : [Access(.describe, group: request.groupId)]
+    }
+
+    package static func route(_ request: OffsetFetchRequest, with router: Router) -> Route<OffsetFetchRequest>
+    {
+        guard router.version >= 8 else {
+            return Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
+        }
+        return Route(request.withUniqueGroups, items: \.groups, results: \.groups, .toCoordinator) {
+            router.denial(of: Access(.describe, group: $0.groupId))
+                ?? router.coordinator(.group, of: $0.groupId)
+        }
+    }
+
+    @_optimize(none)
+    package static func errorResponse(to request: OffsetFetchRequest, _ error: ErrorCode, version: Int16)
+        -> OffsetFetchResponse
+    {
+        var response = OffsetFetchResponse()
+        if version >= 8 {
+            response.groups = request.withUniqueGroups.groups.map { failure(of: $0.groupId, error) }
+        } else if version >= 2 {
+            response.errorCode = error.rawValue
+        } else {
+            response.topics = (request.topics ?? []).map { asked in
+                var topic = OffsetFetchResponse.OffsetFetchResponseTopic()
+                topic.name = asked.name
+                topic.partitions = asked.partitionIndexes.map { index in
+                    var result = OffsetFetchResponse.OffsetFetchResponsePartition()
+                    (result.partitionIndex, result.committedOffset, result.errorCode) = (
+                        index, -1, error.rawValue
+                    )
+                    return result
+                }
+                return topic
+            }
+        }
+        return response
+    }
+
+    package func handle(_ request: OffsetFetchRequest, _ reply: Reply<OffsetFetchResponse>) {
+        let runtime = groups.runtime
+        let asked = Self.groups(in: request, version: reply.version)
+        let shards = asked.map { runtime.shard(for: $0.groupId, writes: false) }
+        for case (let group, .failure(.coordinatorLoadInProgress)) in zip(asked, shards) {
+            if runtime.awaitLoad(
+                of: group.groupId, request, reply, retry: { [unowned self] in handle(request, reply) })
+            {
+                return
+            }
+            break
+        }
+        let permissions = groups.permissions(for: reply.context)
+        var dependencies: [ShardState] = []
+        var response = OffsetFetchResponse()
+        response.groups = zip(asked, shards).map { group, shard in
+            switch shard {
+            case .failure(let error): return Self.failure(of: group.groupId, error)
+            case .success(let shard):
+                dependencies.append(shard.state(of: group.groupId))
+                var result = shard.machine.fetchOffsets(
+                    group, version: reply.version, requireStable: request.requireStable)
+                Self.withhold(from: &result, isListing: group.topics == nil, permissions)
+                return result
+            }
+        }
+        if reply.version < 8, let result = response.groups.popLast() {
+            guard result.errorCode == 0 else {
+                return reply.fail(ErrorCode(rawValue: result.errorCode) ?? .unknownServerError)
+            }
+            response.topics = result.topics.map(Self.singleGroupForm)
+        }
+        runtime.respond(reply, response, after: dependencies)
+    }
+
+    /// A topic that the sender may not describe is left out of a listing, and gets an error if it was named.
+    private static func withhold(
+        from group: inout OffsetFetchResponse.OffsetFetchResponseGroup, isListing: Bool,
+        _ permissions: Permissions
+    ) {
+        if permissions.isUnrestricted { return }
+        if isListing {
+            return group.topics.removeAll { !permissions.allows(Access(.describe, topic: $0.name)) }
+        }
+        for (index, topic) in group.topics.enumerated() {
+            guard let error = permissions.denial(of: Access(.describe, topic: topic.name, id: topic.topicId))
+            else { continue }
+            group.topics[index].partitions = topic.partitions.map { partition in
+                var result = OffsetFetchResponse.OffsetFetchResponsePartitions()
+                (result.partitionIndex, result.committedOffset) = (partition.partitionIndex, -1)
+                result.errorCode = error.rawValue
+                return result
+            }
+        }
+    }
+
+    /// The request's groups, in the form of version 8.
+    private static func groups(in request: OffsetFetchRequest, version: Int16) -> [OffsetFetchRequest
+        .OffsetFetchRequestGroup]
+    {
+        if version >= 8 { return request.withUniqueGroups.groups }
+        var group = OffsetFetchRequest.OffsetFetchRequestGroup()
+        group.groupId = request.groupId
+        group.topics = request.topics?.map { asked in
+            var topic = OffsetFetchRequest.OffsetFetchRequestTopics()
+            (topic.name, topic.partitionIndexes) = (asked.name, asked.partitionIndexes)
+            return topic
+        }
+        return [group]
+    }
+
+    private static func singleGroupForm(_ found: OffsetFetchResponse.OffsetFetchResponseTopics)
+        -> OffsetFetchResponse.OffsetFetchResponseTopic
+    {
+        var topic = OffsetFetchResponse.OffsetFetchResponseTopic()
+        topic.name = found.name
+        topic.partitions = found.partitions.map { found in
+            var result = OffsetFetchResponse.OffsetFetchResponsePartition()
+            (result.partitionIndex, result.errorCode) = (found.partitionIndex, found.errorCode)
+            (result.committedOffset, result.committedLeaderEpoch) = (
+                found.committedOffset, found.committedLeaderEpoch
+            )
+            result.metadata = found.metadata
+            return result
+        }
+        return topic
+    }
+
+    private static func failure(of group: String, _ error: ErrorCode)
+        -> OffsetFetchResponse.OffsetFetchResponseGroup
+    {
+        var result = OffsetFetchResponse.OffsetFetchResponseGroup()
+        (result.groupId, result.errorCode) = (group, error.rawValue)
+        return result
+    }
+}
+
+extension OffsetFetchRequest {
+    /// Merges the topics of a repeated group. Nil topics stand for all.
+    fileprivate var withUniqueGroups: Self {
+        if groups.count < 2 { return self }
+        var request = self
+        request.groups = []
+        var positions: [ExactText: Int] = [:]
+        for group in groups {
+            guard let position = positions[group.groupId.exact] else {
+                positions[group.groupId.exact] = request.groups.count
+                request.groups.append(group)
+                continue
+            }
+            if let topics = group.topics {
+                request.groups[position].topics? += topics
+            } else {
+                request.groups[position].topics = nil
+            }
+        }
+        return request
+    }
+}

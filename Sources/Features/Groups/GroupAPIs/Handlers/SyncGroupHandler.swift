@@ -1,0 +1,42 @@
+package import BrokerRuntime
+import CoordinatorRuntime
+import Groups
+package import Messages
+package import Requests
+package import Vocabulary
+
+/// SyncGroup (14), of the classic protocol.
+package final class SyncGroupHandler: APIHandler {
+    private let groups: GroupCoordinator
+
+    package init(groups: GroupCoordinator) { self.groups = groups }
+
+    @_optimize(none)
+    package static func accesses(of request: SyncGroupRequest, version: Int16) -> [Access] {
+        [Access(.read, group: request.groupId)]
+    }
+
+    package static func route(_ request: SyncGroupRequest, with router: Router) -> Route<SyncGroupRequest> {
+        // The wait lasts up to the longest rebalance timeout in the group, which only the coordinator knows.
+        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator(waitMs: .max))
+    }
+
+    @_optimize(none)
+    package static func errorResponse(to request: SyncGroupRequest, _ error: ErrorCode, version: Int16)
+        -> SyncGroupResponse
+    {
+        var response = SyncGroupResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    package func handle(_ request: SyncGroupRequest, _ reply: Reply<SyncGroupResponse>) {
+        if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
+        groups.runtime.withShard(for: request.groupId, writes: true, request, reply) {
+            [unowned groups] shard in
+            shard.machine.sync(
+                request, groups.caller(for: .sync(reply), reply.context, group: request.groupId, in: shard))
+            groups.runtime.flush(shard)
+        }
+    }
+}

@@ -1,0 +1,98 @@
+package import BrokerRuntime
+import CommitLog
+import CoordinatorRuntime
+import Coordinators
+import Groups
+package import Messages
+import Partitions
+package import Replication
+package import Requests
+package import Vocabulary
+
+/// TxnOffsetCommit (28): offsets that take effect with a transaction. Source: KIP-98, KIP-447, KIP-890.
+package final class TxnOffsetCommitHandler: APIHandler {
+    private let groups: GroupCoordinator
+    private let verifier: TransactionVerifier
+
+    package init(groups: GroupCoordinator, verifier: TransactionVerifier) {
+        self.groups = groups
+        self.verifier = verifier
+    }
+
+    /// `route` checks each topic.
+    @_optimize(none)
+    package static func accesses(of request: TxnOffsetCommitRequest, version: Int16) -> [Access] {
+        [Access(.write, transactionalID: request.transactionalId), Access(.read, group: request.groupId)]
+    }
+
+    package static func route(_ request: TxnOffsetCommitRequest, with router: Router) -> Route<
+        TxnOffsetCommitRequest
+    > {
+        let coordinator = router.coordinator(.group, of: request.groupId)
+        guard router.hasAuthorizer, !request.topics.isEmpty else {
+            return Route(to: coordinator, .toCoordinator)
+        }
+        return Route(request, topics: \.topics, \.partitions, results: \.topics, \.partitions, .toCoordinator)
+        {
+            router.denial(of: Access(.read, topic: $0.name, id: $0.topicId))
+        } destination: { _, _ in
+            coordinator
+        }
+    }
+
+    @_optimize(none)
+    package static func errorResponse(to request: TxnOffsetCommitRequest, _ error: ErrorCode, version: Int16)
+        -> TxnOffsetCommitResponse
+    {
+        var response = TxnOffsetCommitResponse()
+        response.topics = request.topics.map { asked in
+            var topic = TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic()
+            (topic.name, topic.topicId) = (asked.name, asked.topicId)
+            topic.partitions = asked.partitions.map { partition in
+                var result = TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition()
+                (result.partitionIndex, result.errorCode) = (partition.partitionIndex, error.rawValue)
+                return result
+            }
+            return topic
+        }
+        return response
+    }
+
+    package func handle(_ request: TxnOffsetCommitRequest, _ reply: Reply<TxnOffsetCommitResponse>) {
+        if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
+        groups.runtime.withShard(for: request.groupId, writes: true, request, reply) { [unowned self] shard in
+            let producer = CoordinatorRecord.Producer(id: request.producerId, epoch: request.producerEpoch)
+            guard groups[producersOf: shard].isVerified(producer) else {
+                return verify(producer, request, reply, shard)
+            }
+            // If this cannot tell, the append rejects a fenced producer.
+            let isFenced = shard.partition.storage.isFenced(producer.id, epoch: producer.epoch)
+            if isFenced == true { return reply.fail(.invalidProducerEpoch) }
+            let response = shard.machine.commit(request, version: reply.version)
+            groups.runtime.flush(shard)
+            groups.runtime.respond(reply, response, after: [shard.state(of: request.groupId)])
+        }
+    }
+
+    private func verify(
+        _ producer: CoordinatorRecord.Producer, _ request: TxnOffsetCommitRequest,
+        _ reply: Reply<TxnOffsetCommitResponse>, _ shard: GroupCoordinator.Shard
+    ) {
+        groups[producersOf: shard].beginVerification(of: producer)
+        var offsets = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic()
+        (offsets.name, offsets.partitions) = (shard.partition.id.topic, [shard.index])
+        var transaction = TransactionVerifier.Transaction()
+        (transaction.transactionalId, transaction.topics) = (request.transactionalId, [offsets])
+        (transaction.producerId, transaction.producerEpoch) = (producer.id, producer.epoch)
+        // From version 5, the client no longer sends AddOffsetsToTxn.
+        transaction.verifyOnly = reply.version < 5
+        verifier.verify(transaction) { [unowned self] verdict in
+            let error = verdict[shard.partition.id]
+            if groups.runtime.isCurrent(shard) {
+                groups[producersOf: shard].endVerification(of: producer, succeeded: error == .none)
+            }
+            if error == .none { return handle(request, reply) }
+            reply.fail(TransactionVerifier.clientError(for: error, retriable: .coordinatorLoadInProgress))
+        }
+    }
+}

@@ -1,0 +1,214 @@
+import BrokerRuntime
+import Client
+import CommitLog
+import HashTreeCollections
+import Messages
+import Metadata
+import Partitions
+import Records
+
+import Requests
+import Vocabulary
+
+/// Gets the offsets and record times that consumer lag is computed from. Reads the partitions that this broker
+/// leads, and sends requests to the leaders of the others. What cannot be read is missing from a result.
+final class LagReader {
+    struct Bounds {
+        let topicID: TopicID
+        let start: Offset
+        /// The high watermark.
+        let end: Offset
+    }
+
+    struct Record: Hashable, Comparable {
+        let partition: TopicPartition
+        let topicID: TopicID
+        let offset: Offset
+
+        static func < (a: Record, b: Record) -> Bool { (a.partition, a.offset) < (b.partition, b.offset) }
+    }
+
+    /// Collects the results of several requests, and completes after the last one.
+    private final class Gathering<Key: Hashable, Value> {
+        var found: [Key: Value] = [:]
+        private var pendingCount: Int = 1
+        private let completion: ([Key: Value]) -> Void
+
+        init(_ completion: @escaping ([Key: Value]) -> Void) { self.completion = completion }
+
+        func begin() { pendingCount += 1 }
+
+        func end() {
+            pendingCount -= 1
+            if pendingCount == 0 { completion(found) }
+        }
+    }
+
+    /// A Fetch names a partition once, so several offsets in one partition need separate requests.
+    private static let fetchesPerLeaderMax: Int = 8
+    private static let latest: Int64 = -1
+    private static let earliest: Int64 = -2
+
+    private let loop: LoopEnvironment
+    private lazy var remoteTimes: RemoteRecordTimes = RemoteRecordTimes(io: loop.remote)
+    private let peers: PeerConnections
+
+    init(loop: LoopEnvironment, peers: PeerConnections) {
+        self.loop = loop
+        self.peers = peers
+    }
+
+    func leader(of partition: TopicPartition) -> BrokerID? {
+        let image = loop.topology.image
+        guard let id = image.topicIDs[partition.topic], let state = image.partition(id, partition.partition)
+        else { return nil }
+        return state.leader == .none ? nil : state.leader
+    }
+
+    private func local(_ id: TopicPartition) -> (partition: Partition, reader: LogReader)? {
+        guard let partition = loop.topology.topic(named: id.topic)?.partition(id.partition), partition.isLed,
+            let reader = partition.reader
+        else { return nil }
+        return (partition, reader)
+    }
+
+    // MARK: - Offsets
+
+    /// - Parameter partitions: sorted.
+    func bounds(of partitions: [TopicPartition], completion: @escaping ([TopicPartition: Bounds]) -> Void) {
+        let gathering = Gathering(completion)
+        let image = loop.topology.image
+        var remote: [BrokerID: [TopicPartition]] = [:]
+        for id in partitions {
+            if let (partition, _) = local(id) {
+                gathering.found[id] = Bounds(
+                    topicID: partition.topicID, start: partition.tier.logStart, end: partition.highWatermark)
+            } else if let leader = leader(of: id), leader != loop.nodeID {
+                remote[leader, default: []].append(id)
+            }
+        }
+        for (leader, ids) in remote.sorted(by: { $0.key < $1.key }) {
+            gathering.begin()
+            listOffsets(Self.earliest, of: ids, at: leader) { [unowned self] starts in
+                if starts.isEmpty { return gathering.end() }
+                listOffsets(Self.latest, of: ids, at: leader) { ends in
+                    for id in ids {
+                        guard let start = starts[id], let end = ends[id],
+                            let topicID = image.topicIDs[id.topic]
+                        else { continue }
+                        gathering.found[id] = Bounds(topicID: topicID, start: start, end: end)
+                    }
+                    gathering.end()
+                }
+            }
+        }
+        gathering.end()
+    }
+
+    private func listOffsets(
+        _ timestamp: Int64, of partitions: [TopicPartition], at leader: BrokerID,
+        completion: @escaping ([TopicPartition: Offset]) -> Void
+    ) {
+        peers.call(ListOffsetsRequest(partitions, at: timestamp), versionMax: 7, to: leader, for: .groupLag) {
+            response in
+            var found: [TopicPartition: Offset] = [:]
+            for topic in response?.topics ?? [] {
+                for part in topic.partitions where part.errorCode == 0 && part.offset >= 0 {
+                    found[TopicPartition(topic: topic.name, partition: part.partitionIndex)] = Offset(
+                        part.offset)
+                }
+            }
+            completion(found)
+        }
+    }
+
+    // MARK: - Times
+
+    /// - Parameter records: sorted.
+    func times(of records: [Record], completion: @escaping ([Record: Timestamp]) -> Void) {
+        let gathering = Gathering(completion)
+        var reads: [(record: Record, reader: LogReader)] = []
+        var remote: [BrokerID: [[Record]]] = [:]
+        var (previous, fetchIndex): (TopicPartition?, Int) = (nil, 0)
+        for record in records {
+            (previous, fetchIndex) = (record.partition, record.partition == previous ? fetchIndex + 1 : 0)
+            if let (partition, reader) = local(record.partition) {
+                if record.offset < reader.startOffset {
+                    gathering.found[record] = remoteTimes.time(
+                        of: record, in: TieredReader(partition, reader))
+                } else {
+                    reads.append((record, reader))
+                }
+            } else if let leader = leader(of: record.partition), leader != loop.nodeID,
+                fetchIndex < Self.fetchesPerLeaderMax
+            {
+                if remote[leader, default: []].count == fetchIndex { remote[leader, default: []].append([]) }
+                remote[leader]![fetchIndex].append(record)
+            }
+        }
+        for (leader, fetches) in remote.sorted(by: { $0.key < $1.key }) {
+            for wanted in fetches { fetch(wanted, from: leader, into: gathering) }
+        }
+        if reads.isEmpty { return gathering.end() }
+        let work = LocalTimeReads(reads)
+        loop.work.run(work) {
+            gathering.found.merge(work.found) { $1 }
+            gathering.end()
+        }
+    }
+
+    private func fetch(
+        _ records: [Record], from leader: BrokerID, into gathering: Gathering<Record, Timestamp>
+    ) {
+        var request = FetchRequest()
+        (request.maxWaitMs, request.minBytes, request.maxBytes) = (0, 0, 1 << 20)
+        var asked: [TopicPartition: Record] = [:]
+        for record in records {
+            if request.topics.last?.topic != record.partition.topic {
+                request.topics.append(FetchRequest.FetchTopic())
+                request.topics[request.topics.count - 1].topic = record.partition.topic
+            }
+            var wanted = FetchRequest.FetchPartition()
+            (wanted.partition, wanted.fetchOffset) = (record.partition.partition, record.offset.value)
+            wanted.partitionMaxBytes = 16 << 10
+            request.topics[request.topics.count - 1].partitions.append(wanted)
+            asked[record.partition] = record
+        }
+        gathering.begin()
+        // Later versions identify topics by id.
+        peers.call(request, versionMax: 12, to: leader, for: .groupLag) { [asked] response in
+            for topic in response?.responses ?? [] {
+                for part in topic.partitions where part.errorCode == 0 {
+                    let id = TopicPartition(topic: topic.topic, partition: part.partitionIndex)
+                    if let record = asked[id] { gathering.found[record] = firstTime(in: part.records ?? []) }
+                }
+            }
+            gathering.end()
+        }
+    }
+}
+
+/// Reads the batches of local partitions, in the work pool. The loop reads `found` only after the work has ended.
+private final class LocalTimeReads: Work, @unchecked Sendable {
+    private static let readsPerStep: Int = 16
+
+    private var pending: ArraySlice<(record: LagReader.Record, reader: LogReader)>
+    private(set) var found: [LagReader.Record: Timestamp] = [:]
+
+    init(_ reads: [(record: LagReader.Record, reader: LogReader)]) { pending = reads[...] }
+
+    func step() -> Bool {
+        for (record, reader) in pending.prefix(Self.readsPerStep) {
+            found[record] = firstTime(in: (try? reader.batches(from: record.offset, maxBytes: 1)) ?? [])
+        }
+        pending = pending.dropFirst(Self.readsPerStep)
+        return !pending.isEmpty
+    }
+}
+
+/// The batch's first timestamp is at most a few milliseconds before that of a record in it.
+func firstTime(in batches: [UInt8]) -> Timestamp? {
+    guard let header = try? BatchHeader(batches.span.bytes, at: 0) else { return nil }
+    let hasBaseTimestamp = header.timestampType == .createTime && !header.hasDeleteHorizon
+    return Timestamp(milliseconds: max(0, hasBaseTimestamp ? header.baseTimestamp : header.maxTimestamp))
+}

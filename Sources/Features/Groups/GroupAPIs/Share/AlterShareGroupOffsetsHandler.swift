@@ -1,0 +1,121 @@
+package import BrokerRuntime
+package import Messages
+import Metadata
+import Partitions
+package import Requests
+import Shares
+package import Vocabulary
+
+/// AlterShareGroupOffsets (91): resets the queues of a share group without members. Source: KIP-932.
+package final class AlterShareGroupOffsetsHandler: APIHandler {
+    private typealias TopicResult = AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic
+
+    private let loop: LoopEnvironment
+    private let shares: ShareGroupAdmin
+
+    package init(loop: LoopEnvironment, shares: ShareGroupAdmin) {
+        self.loop = loop
+        self.shares = shares
+    }
+
+    /// `handle` checks each topic.
+    package static func accesses(of request: AlterShareGroupOffsetsRequest, version: Int16) -> [Access] {
+        [Access(.read, group: request.groupId)]
+    }
+
+    package static func route(_ request: AlterShareGroupOffsetsRequest, with router: Router) -> Route<
+        AlterShareGroupOffsetsRequest
+    > {
+        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
+    }
+
+    package static func errorResponse(
+        to request: AlterShareGroupOffsetsRequest, _ error: ErrorCode, version: Int16
+    )
+        -> AlterShareGroupOffsetsResponse
+    {
+        var response = AlterShareGroupOffsetsResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    @_optimize(none)
+    package func handle(
+        _ request: AlterShareGroupOffsetsRequest, _ reply: Reply<AlterShareGroupOffsetsResponse>
+    ) {
+        guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
+        if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
+        let permissions = loop.permissions(for: reply.context)
+        var changes: [TopicID: [Int32: Int64]] = [:]
+        var response = AlterShareGroupOffsetsResponse()
+        response.responses = request.topics.map { check($0, permissions, &changes) }
+        if changes.isEmpty { return reply.send(response) }
+        var change = AlterShareStateRequest()
+        change.groupId = request.groupId
+        change.topics = changes.sorted { $0.key < $1.key }.map { id, offsets in
+            var topic = AlterShareStateRequest.Topic()
+            (topic.topicId, topic.partitionCount) = (id, loop.topology.image.topic(id)!.partitionCount)
+            topic.resets = offsets.sorted { $0.key < $1.key }.map {
+                var reset = AlterShareStateRequest.Reset()
+                (reset.partition, reset.startOffset) = $0
+                return reset
+            }
+            return topic
+        }
+        shares.alter(change, creates: true) { [response] result in
+            guard case .failure(let error) = result else { return reply.send(response) }
+            var failure = Self.errorResponse(to: request, error.code, version: reply.version)
+            failure.errorMessage = error.message
+            reply.send(failure)
+        }
+    }
+
+    @_optimize(none)
+    private func check(
+        _ wanted: AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic,
+        _ permissions: Permissions,
+        _ changes: inout [TopicID: [Int32: Int64]]
+    ) -> TopicResult {
+        let denial = permissions.denial(of: Access(.read, topic: wanted.topicName))
+        let known = denial == nil ? loop.topology.image.topic(named: wanted.topicName) : nil
+        var topic = TopicResult()
+        (topic.topicName, topic.topicId) = (wanted.topicName, known?.id ?? .zero)
+        topic.partitions = wanted.partitions.map { partition in
+            var result = AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponsePartition()
+            result.partitionIndex = partition.partitionIndex
+            guard let known, (0..<known.partitionCount).contains(partition.partitionIndex) else {
+                result.errorCode = (denial ?? .unknownTopicOrPartition).rawValue
+                return result
+            }
+            if partition.startOffset < 0 {
+                result.errorCode = ErrorCode.invalidRequest.rawValue
+                result.errorMessage = "The start offset must not be negative."
+            } else {
+                changes[known.id, default: [:]][partition.partitionIndex] = partition.startOffset
+            }
+            return result
+        }
+        return topic
+    }
+}
+
+extension AlterShareGroupOffsetsHandler: AuditedHandler {
+    @_optimize(none)
+    package static func changes(
+        _ request: AlterShareGroupOffsetsRequest, _ response: AlterShareGroupOffsetsResponse, version: Int16
+    ) -> [AdminChange] {
+        let access = Access(.read, group: request.groupId)
+        guard response.errorCode == 0 else {
+            return [AdminChange(access, "reset share offsets", error: response.errorCode)]
+        }
+        return zip(request.topics, response.responses).flatMap { topic, results in
+            let byError = Dictionary(grouping: zip(topic.partitions, results.partitions)) { $1.errorCode }
+            return byError.keys.sorted().map { error in
+                let offsets = byError[error]!.map { "\($0.0.partitionIndex)=\($0.0.startOffset)" }
+                return AdminChange(
+                    access, "reset share offsets of \(topic.topicName) \(offsets.joined(separator: ","))",
+                    error: error)
+            }
+        }
+    }
+}

@@ -1,0 +1,132 @@
+package import BrokerRuntime
+package import Messages
+import Metadata
+import Partitions
+package import Requests
+import Shares
+package import Vocabulary
+
+/// DescribeShareGroupOffsets (90). Source: KIP-932, KIP-1226 (lag). Tagged fields add the counts by state.
+package final class DescribeShareGroupOffsetsHandler: APIHandler {
+    private typealias Wanted = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup
+    private typealias Group = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup
+    private typealias TopicResult = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseTopic
+    private typealias PartitionResult = DescribeShareGroupOffsetsResponse
+        .DescribeShareGroupOffsetsResponsePartition
+
+    /// Each group takes a request to its share coordinator.
+    private static let groupsMax: Int = 10_000
+
+    private let loop: LoopEnvironment
+    private let shares: ShareGroupAdmin
+
+    package init(loop: LoopEnvironment, shares: ShareGroupAdmin) {
+        self.loop = loop
+        self.shares = shares
+    }
+
+    /// `route` checks each group, and `handle` each topic.
+    package static func accesses(of request: DescribeShareGroupOffsetsRequest, version: Int16) -> [Access] {
+        []
+    }
+
+    @_optimize(none)
+    package static func route(_ request: DescribeShareGroupOffsetsRequest, with router: Router) -> Route<
+        DescribeShareGroupOffsetsRequest
+    > {
+        if request.groups.count > groupsMax { return Route(rejecting: .invalidRequest) }
+        return Route(request, items: \.groups, results: \.groups, .toCoordinator) {
+            router.denial(of: Access(.describe, group: $0.groupId))
+                ?? router.coordinator(.group, of: $0.groupId)
+        }
+    }
+
+    @_optimize(none)
+    package static func errorResponse(
+        to request: DescribeShareGroupOffsetsRequest, _ error: ErrorCode, version: Int16
+    )
+        -> DescribeShareGroupOffsetsResponse
+    {
+        var response = DescribeShareGroupOffsetsResponse()
+        response.groups = request.groups.map {
+            var group = Group()
+            (group.groupId, group.errorCode) = ($0.groupId, error.rawValue)
+            return group
+        }
+        return response
+    }
+
+    @_optimize(none)
+    package func handle(
+        _ request: DescribeShareGroupOffsetsRequest, _ reply: Reply<DescribeShareGroupOffsetsResponse>
+    ) {
+        guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
+        var response = Self.errorResponse(to: request, .none, version: reply.version)
+        var pendingCount = request.groups.count
+        if pendingCount == 0 { return reply.send(response) }
+        for (index, wanted) in request.groups.enumerated() {
+            shares.describe(wanted.groupId) { [unowned self] result in
+                switch wanted.groupId.isEmpty ? .failure(.invalidGroupId) : result {
+                case .failure(let error): response.groups[index].errorCode = error.rawValue
+                case .success(let queues):
+                    response.groups[index].topics = topics(
+                        wanted, queues, reply.context, request.includeCounts)
+                }
+                pendingCount -= 1
+                if pendingCount == 0 { reply.send(response, ifTooLarge: .policyViolation) }
+            }
+        }
+    }
+
+    @_optimize(none)
+    private func topics(
+        _ wanted: Wanted, _ queues: [QueueSnapshot.Counts], _ context: RequestContext, _ includesCounts: Bool
+    ) -> [TopicResult] {
+        let (image, permissions) = (loop.topology.image, loop.permissions(for: context))
+        var byName: [ExactText: [Int32: QueueSnapshot.Counts]] = [:]
+        for queue in queues {
+            if let name = image.topic(queue.topicId)?.name {
+                byName[name, default: [:]][queue.partition] = queue
+            }
+        }
+        let listed =
+            wanted.topics?.map { ($0.topicName, $0.partitions) }
+            ?? byName.keys.sorted().filter { permissions.allows(Access(.describe, .topic($0))) }.map {
+                ($0.text, byName[$0]!.keys.sorted())
+            }
+        return listed.map { name, indexes in
+            let denial = permissions.denial(of: Access(.describe, topic: name))
+            var topic = TopicResult()
+            (topic.topicName, topic.topicId) = (
+                name, denial == nil ? image.topic(named: name)?.id ?? .zero : .zero
+            )
+            topic.partitions = indexes.map { index in
+                var result = PartitionResult()
+                (result.partitionIndex, result.startOffset, result.errorCode) = (
+                    index, -1, denial?.rawValue ?? 0
+                )
+                guard denial == nil, let queue = byName[name]?[index] else { return result }
+                result.leaderEpoch = image.partition(queue.topicId, index)?.leaderEpoch.value ?? 0
+                Self.fill(&result, from: queue, includesCounts: includesCounts)
+                return result
+            }
+            return topic
+        }
+    }
+
+    private static func fill(
+        _ result: inout PartitionResult, from queue: QueueSnapshot.Counts, includesCounts: Bool
+    ) {
+        result.startOffset = queue.startOffset
+        if queue.startOffset >= 0, queue.endOffset >= 0 {
+            result.lag = queue.waiting + queue.scheduled + queue.inFlight + queue.deadLettersPending
+        }
+        guard includesCounts else { return }
+        (result.endOffset, result.waiting, result.scheduled) = (
+            queue.endOffset, queue.waiting, queue.scheduled
+        )
+        (result.inFlight, result.deadLettersPending) = (queue.inFlight, queue.deadLettersPending)
+        (result.dead, result.expired) = (queue.dead, queue.expired)
+        (result.oldestWaitingTime, result.nextDueTime) = (queue.oldestWaitingTime, queue.nextDueTime)
+    }
+}

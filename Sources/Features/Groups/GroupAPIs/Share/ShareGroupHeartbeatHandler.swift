@@ -1,0 +1,62 @@
+package import BrokerRuntime
+import CoordinatorRuntime
+import Coordinators
+import Groups
+package import Messages
+package import Requests
+package import Vocabulary
+
+/// ShareGroupHeartbeat (76): joins, keeps and leaves a share group (KIP-932).
+package final class ShareGroupHeartbeatHandler: APIHandler {
+    private let groups: GroupCoordinator
+    private let shares: ShareGroupAdmin
+
+    package init(groups: GroupCoordinator, shares: ShareGroupAdmin) {
+        self.groups = groups
+        self.shares = shares
+    }
+
+    @_optimize(none)
+    package static func accesses(of request: ShareGroupHeartbeatRequest, version: Int16) -> [Access] {
+        [Access(.read, group: request.groupId)]
+            + (request.subscribedTopicNames ?? []).map { Access(.describe, topic: $0) }
+    }
+
+    package static func route(_ request: ShareGroupHeartbeatRequest, with router: Router) -> Route<
+        ShareGroupHeartbeatRequest
+    > {
+        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
+    }
+
+    @_optimize(none)
+    package static func errorResponse(
+        to request: ShareGroupHeartbeatRequest, _ error: ErrorCode, version: Int16
+    )
+        -> ShareGroupHeartbeatResponse
+    {
+        var response = ShareGroupHeartbeatResponse()
+        response.errorCode = error.rawValue
+        if error == .invalidGroupId {
+            response.errorCode = ErrorCode.invalidRequest.rawValue
+            response.errorMessage =
+                request.groupId.isEmpty ? "GroupId can't be empty." : "GroupId is too long."
+        } else if error == .unsupportedVersion {
+            response.errorMessage =
+                "Share groups need share.version 1. Run: needletail cluster upgrade --finalize"
+        }
+        return response
+    }
+
+    package func handle(_ request: ShareGroupHeartbeatRequest, _ reply: Reply<ShareGroupHeartbeatResponse>) {
+        guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
+        let group = request.groupId
+        if group.isEmpty { return reply.fail(.invalidGroupId) }
+        groups.runtime.withShard(for: group, writes: true, request, reply) { [unowned self] shard in
+            let response = shard.machine.shares.heartbeat(request, Caller(id: 0, reply.context))
+            groups.runtime.flush(shard)
+            shares.initialize(
+                shard.machine.shares.assignment(of: request.memberId, in: group), of: group, in: shard)
+            groups.runtime.respond(reply, response, after: [shard.state(of: group)])
+        }
+    }
+}

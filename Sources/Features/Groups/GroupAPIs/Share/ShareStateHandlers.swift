@@ -1,0 +1,224 @@
+package import BrokerRuntime
+import CoordinatorRuntime
+package import Messages
+import Metadata
+package import Requests
+import Shares
+package import Vocabulary
+
+// The share coordinator's APIs, which only brokers call. They replace Kafka's APIs 83 to 87, whose state model
+// cannot hold locks and delivery times.
+
+/// ReadShareState (9000): a partition leader takes over queues and loads them.
+package final class ReadShareStateHandler: APIHandler {
+    private static let responseBytesMax: Int = 1 << 20
+
+    private let coordinator: ShareCoordinator
+
+    package init(coordinator: ShareCoordinator) { self.coordinator = coordinator }
+
+    package static func accesses(of request: ReadShareStateRequest, version: Int16) -> [Access] {
+        [.clusterAction]
+    }
+
+    @_optimize(none)
+    package static func route(_ request: ReadShareStateRequest, with router: Router) -> Route<
+        ReadShareStateRequest
+    > {
+        Route(request, items: \.queues, results: \.results, .toCoordinator) {
+            router.coordinator(.share, of: $0.groupId)
+        }
+    }
+
+    package static func errorResponse(to request: ReadShareStateRequest, _ error: ErrorCode, version: Int16)
+        -> ReadShareStateResponse
+    {
+        response(request.queues.map { _ in failure(error) })
+    }
+
+    @_optimize(none)
+    package func handle(_ request: ReadShareStateRequest, _ reply: Reply<ReadShareStateResponse>) {
+        var bytesLeft = Self.responseBytesMax
+        coordinator.apply(
+            request.queues, group: \.groupId, reply, failure: Self.failure,
+            change: { $1.read($0, bytesLeft: &bytesLeft) }, response: Self.response)
+    }
+
+    private static func failure(_ error: ErrorCode) -> ReadShareStateResponse.QueueResult {
+        var result = ReadShareStateResponse.QueueResult()
+        result.errorCode = error.rawValue
+        return result
+    }
+
+    private static func response(_ results: [ReadShareStateResponse.QueueResult]) -> ReadShareStateResponse {
+        var response = ReadShareStateResponse()
+        response.results = results
+        return response
+    }
+}
+
+/// WriteShareState (9001): a partition leader stores the changes of its queues.
+package final class WriteShareStateHandler: APIHandler {
+    private let coordinator: ShareCoordinator
+
+    package init(coordinator: ShareCoordinator) { self.coordinator = coordinator }
+
+    package static func accesses(of request: WriteShareStateRequest, version: Int16) -> [Access] {
+        [.clusterAction]
+    }
+
+    package static func route(_ request: WriteShareStateRequest, with router: Router) -> Route<
+        WriteShareStateRequest
+    > {
+        if request.queues.count == 1 {
+            return Route(to: router.coordinator(.share, of: request.queues[0].groupId), .toCoordinator)
+        }
+        return Route(request, items: \.queues, results: \.results, .toCoordinator) {
+            router.coordinator(.share, of: $0.groupId)
+        }
+    }
+
+    package static func errorResponse(to request: WriteShareStateRequest, _ error: ErrorCode, version: Int16)
+        -> WriteShareStateResponse
+    {
+        response(request.queues.map { _ in result(error) })
+    }
+
+    package func handle(_ request: WriteShareStateRequest, _ reply: Reply<WriteShareStateResponse>) {
+        coordinator.apply(
+            request.queues, group: { $0.groupId }, reply, failure: { Self.result($0) },
+            change: { Self.result($1.write($0), isMemoryFull: $1.isMemoryFull) }, response: Self.response)
+    }
+
+    private static func result(_ error: ErrorCode, isMemoryFull: Bool = false)
+        -> WriteShareStateResponse.QueueResult
+    {
+        var result = WriteShareStateResponse.QueueResult()
+        (result.errorCode, result.isMemoryFull) = (error.rawValue, isMemoryFull)
+        return result
+    }
+
+    private static func response(_ results: [WriteShareStateResponse.QueueResult]) -> WriteShareStateResponse
+    {
+        var response = WriteShareStateResponse()
+        response.results = results
+        return response
+    }
+}
+
+/// AlterShareState (9002): the group coordinator creates, resets and deletes a group's queues.
+package final class AlterShareStateHandler: APIHandler {
+    private let coordinator: ShareCoordinator
+
+    package init(coordinator: ShareCoordinator) { self.coordinator = coordinator }
+
+    package static func accesses(of request: AlterShareStateRequest, version: Int16) -> [Access] {
+        [.clusterAction]
+    }
+
+    package static func route(_ request: AlterShareStateRequest, with router: Router) -> Route<
+        AlterShareStateRequest
+    > {
+        Route(to: router.coordinator(.share, of: request.groupId), .toCoordinator)
+    }
+
+    package static func errorResponse(to request: AlterShareStateRequest, _ error: ErrorCode, version: Int16)
+        -> AlterShareStateResponse
+    {
+        var response = AlterShareStateResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    @_optimize(none)
+    package func handle(_ request: AlterShareStateRequest, _ reply: Reply<AlterShareStateResponse>) {
+        let runtime = coordinator.runtime
+        runtime.withShard(for: request.groupId, writes: true, request, reply) { shard in
+            let response = shard.machine.alter(request)
+            runtime.flush(shard)
+            runtime.respond(reply, response, after: [shard.state(of: request.groupId)])
+        }
+    }
+}
+
+/// DescribeShareState (9003): counts a group's tasks.
+package final class DescribeShareStateHandler: APIHandler {
+    private let coordinator: ShareCoordinator
+
+    package init(coordinator: ShareCoordinator) { self.coordinator = coordinator }
+
+    package static func accesses(of request: DescribeShareStateRequest, version: Int16) -> [Access] {
+        [.clusterAction]
+    }
+
+    package static func route(_ request: DescribeShareStateRequest, with router: Router) -> Route<
+        DescribeShareStateRequest
+    > {
+        Route(to: router.coordinator(.share, of: request.groupId), .toCoordinator)
+    }
+
+    package static func errorResponse(
+        to request: DescribeShareStateRequest, _ error: ErrorCode, version: Int16
+    )
+        -> DescribeShareStateResponse
+    {
+        var response = DescribeShareStateResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    @_optimize(none)
+    package func handle(_ request: DescribeShareStateRequest, _ reply: Reply<DescribeShareStateResponse>) {
+        coordinator.runtime.withShard(for: request.groupId, writes: false, request, reply) {
+            [coordinator] shard in
+            coordinator.inspector.count(shard.machine.snapshots(of: request.groupId)) { counts in
+                var response = DescribeShareStateResponse()
+                response.queues = counts
+                coordinator.runtime.respond(reply, response, after: [shard.state(of: request.groupId)])
+            }
+        }
+    }
+}
+
+/// ListShareStartOffsets (9004): before retention deletes records, their leader looks for unfinished tasks.
+package final class ListShareStartOffsetsHandler: APIHandler {
+    package typealias Request = ListShareStartOffsetsRequest
+
+    private let coordinator: ShareCoordinator
+
+    package init(coordinator: ShareCoordinator) { self.coordinator = coordinator }
+
+    package static func accesses(of request: Request, version: Int16) -> [Access] { [.clusterAction] }
+
+    @_optimize(none)
+    package static func route(_ request: Request, with router: Router) -> Route<Request> {
+        Route(request, items: \.statePartitions, results: \.results, .toCoordinator) {
+            router.coordinator(.share, partition: $0)
+        }
+    }
+
+    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+        -> ListShareStartOffsetsResponse
+    {
+        var result = ListShareStartOffsetsResponse.StateResult()
+        result.errorCode = error.rawValue
+        var response = ListShareStartOffsetsResponse()
+        response.results = request.statePartitions.map { _ in result }
+        return response
+    }
+
+    @_optimize(none)
+    package func handle(_ request: Request, _ reply: Reply<ListShareStartOffsetsResponse>) {
+        let wanted = Set(
+            request.partitions.map { TopicIDPartition(topic: $0.topicId, partition: $0.partition) })
+        var response = Self.errorResponse(to: request, .notCoordinator, version: 0)
+        var (states, seen): ([ShardState], Set<Int32>) = ([], [])
+        for (position, index) in request.statePartitions.enumerated() where seen.insert(index).inserted {
+            guard let shard = coordinator.shard(at: index) else { continue }
+            response.results[position].errorCode = 0
+            response.results[position].queues = shard.machine.startOffsets(in: wanted)
+            states.append(shard.wholeState)
+        }
+        coordinator.runtime.respond(reply, response, after: states)
+    }
+}

@@ -1,0 +1,67 @@
+package import BrokerRuntime
+import CoordinatorRuntime
+import Coordinators
+import Groups
+package import Messages
+import Metadata
+package import Requests
+package import Vocabulary
+import Wire
+
+/// StreamsGroupHeartbeat (88): joins, keeps and leaves a streams group, and creates its internal topics (KIP-1071).
+package final class StreamsGroupHeartbeatHandler: APIHandler {
+    package typealias Request = StreamsGroupHeartbeatRequest
+
+    private let groups: GroupCoordinator
+    private unowned let dispatcher: RequestDispatcher
+
+    package init(groups: GroupCoordinator, dispatcher: RequestDispatcher) {
+        self.groups = groups
+        self.dispatcher = dispatcher
+    }
+
+    @_optimize(none)
+    package static func accesses(of request: Request, version: Int16) -> [Access] {
+        let topics = (request.topology?.subtopologies ?? []).flatMap { part -> [String] in
+            part.sourceTopics + part.repartitionSinkTopics
+                + (part.repartitionSourceTopics + part.stateChangelogTopics).map(\.name)
+        }
+        return [Access(.read, group: request.groupId)] + topics.map { Access(.describe, topic: $0) }
+    }
+
+    package static func route(_ request: Request, with router: Router) -> Route<Request> {
+        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
+    }
+
+    @_optimize(none)
+    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+        -> StreamsGroupHeartbeatResponse
+    {
+        var response = StreamsGroupHeartbeatResponse()
+        response.errorCode = error.rawValue
+        if error == .invalidGroupId {
+            response.errorCode = ErrorCode.invalidRequest.rawValue
+            response.errorMessage =
+                request.groupId.isEmpty ? "GroupId can't be empty." : "GroupId is too long."
+        }
+        return response
+    }
+
+    package func handle(_ request: Request, _ reply: Reply<StreamsGroupHeartbeatResponse>) {
+        guard groups.supportsStreamsProtocol else { return reply.fail(.unsupportedVersion) }
+        let (group, context) = (request.groupId, reply.context)
+        if group.isEmpty { return reply.fail(.invalidGroupId) }
+        groups.runtime.withShard(for: group, writes: true, request, reply) { [unowned self] shard in
+            let (response, creation) = shard.machine.streams.heartbeat(request, Caller(id: 0, context)) {
+                groups.permissions(for: context).denial(of: Access(.create, topic: $0)) == nil
+            }
+            groups.runtime.flush(shard)
+            groups.runtime.respond(reply, response, after: [shard.state(of: group)])
+            guard let creation else { return }
+            dispatcher.call(creation, for: context) { [unowned self] result in
+                guard let result, groups.runtime.isCurrent(shard) else { return }
+                groups.runtime.prepare(shard).machine.streams.topicCreationEnded(for: group, with: result)
+            }
+        }
+    }
+}

@@ -1,0 +1,52 @@
+import BrokerRuntime
+import Requests
+import Shares
+import Vocabulary
+
+/// Turns what happens in one queue into counters and rate-limited log lines.
+struct QueueLog {
+    private var expiredLine: RepeatedLine = RepeatedLine()
+    private var droppedLine: RepeatedLine = RepeatedLine()
+    private var rejectedLine: RepeatedLine = RepeatedLine()
+    private var loadLine: RepeatedLine = RepeatedLine()
+
+    mutating func report(
+        _ events: QueueEvents, of queue: DeliveryQueue, _ scope: QueueScope, _ loop: LoopEnvironment
+    ) {
+        if events == QueueEvents() { return }
+        loop.counters.shares.accepted += events.accepted
+        loop.counters.shares.released += events.released
+        loop.counters.shares.rejected += events.rejected
+        loop.counters.shares.lockTimeouts += events.lockTimeouts
+        loop.counters.shares.exhausted += events.exhausted
+        loop.counters.shares.expired += events.expired
+        if events.expired > 0, expiredLine.occurred(at: loop.now) != nil {
+            loop.turn.log(
+                .warning,
+                "Retention, compaction or DeleteRecords removed records that a share group had not finished.",
+                scope.logFields + [
+                    ("records", "\(events.expired)"), ("records.total", "\(queue.position.expiredCount)"),
+                ])
+        }
+        if events.exhausted > 0, queue.rules.deadLetterTopic == nil, droppedLine.occurred(at: loop.now) != nil
+        {
+            loop.turn.log(
+                .warning,
+                "Dropped records at the delivery count limit. Set errors.deadletterqueue.topic.name to keep them.",
+                scope.logFields + [("records", "\(events.exhausted)")])
+        }
+        if events.rejected > 0, queue.rules.deadLetterTopic == nil, rejectedLine.occurred(at: loop.now) != nil
+        {
+            loop.turn.log(
+                .warning, "Dropped rejected records. Set errors.deadletterqueue.topic.name to keep them.",
+                scope.logFields + [("records", "\(events.rejected)")])
+        }
+    }
+
+    mutating func loadFailed(_ error: ErrorCode, _ scope: QueueScope, _ loop: LoopEnvironment) {
+        guard loadLine.occurred(at: loop.now) != nil else { return }
+        let reason =
+            error == .groupIdNotFound ? "no member of the group has subscribed to the topic" : "\(error)"
+        loop.turn.log(.warning, "Cannot load share state; retrying.", scope.logFields + [("reason", reason)])
+    }
+}

@@ -1,0 +1,302 @@
+import BrokerRuntime
+import CommitLog
+import Partitions
+import Requests
+import Shares
+import Vocabulary
+
+/// Serves one share group from one partition that this broker leads, for one leader epoch (KIP-932).
+final class SharePartition {
+    /// The parts that exist once the queue is loaded.
+    private struct Active {
+        let queue: DeliveryQueue
+        let writer: QueueWriter
+        let source: TaskSource
+        let deadLetters: DeadLetterForwarder
+    }
+
+    private static let idleMs: Int64 = 60_000
+    /// How soon a waiting fetch notices that the group's offsets were reset.
+    private static let revalidationMs: Int64 = 2000
+
+    let scope: QueueScope
+    private let services: ShareServices
+    private let didRetire: (SharePartition) -> Void
+    private var active: Active?
+    private var isLoading: Bool = false
+    private var loadFailures: Int = 0
+    private var isRetired: Bool = false
+    private var isServing: Bool = false
+    private var mustServeAgain: Bool = false
+    /// In order of arrival. Those that have stopped fetching are skipped.
+    private var fetches: ArraySlice<PendingShareCall> = []
+    private var pruneAbove: Int = 16
+    private var afterLoad: [(call: PendingShareCall?, run: () -> Void)] = []
+    private var timer: (handle: LoopTimers.Timer, at: Instant)?
+    private var usedAt: Instant
+    private var rulesVersion: UInt64?
+    /// It lapses unless `RetentionGuard` repeats it. Entries before `swept` were visited.
+    private var expiry: (range: TaskExpiry, swept: Int64, until: Instant)?
+    private var log: QueueLog = QueueLog()
+
+    init(_ scope: QueueScope, _ services: ShareServices, didRetire: @escaping (SharePartition) -> Void) {
+        (self.scope, self.services, self.didRetire) = (scope, services, didRetire)
+        usedAt = services.loop.now
+        load()
+    }
+
+    private var loop: LoopEnvironment { services.loop }
+
+    // MARK: - Loading and retiring
+
+    private func load() {
+        isLoading = true
+        QueueLoad(scope, services) { [self] result in
+            isLoading = false
+            if isRetired { return }
+            switch result {
+            case .success(let loaded): activate(loaded)
+            case .failure(.fencedLeaderEpoch), .failure(.notLeaderOrFollower): retire(.notLeaderOrFollower)
+            case .failure(let error):
+                // Usually the group coordinator is still creating the queue, or the share coordinator is moving.
+                loadFailures += 1
+                if loadFailures > 15 { log.loadFailed(error, scope, loop) }
+                loop.timers.schedule(
+                    at: loop.now.adding(milliseconds: min(1000, 10 * Int64(loadFailures * loadFailures)))
+                ) {
+                    [self] in
+                    if !isRetired { load() }
+                }
+                endOverdueFetches()
+            }
+        }.read()
+    }
+
+    private func activate(_ loaded: QueueLoad.Loaded) {
+        let writer = QueueWriter(loaded, scope, services) { [weak self] isOwner in
+            if isOwner {
+                self?.serve()
+            } else {
+                self?.retire(self?.scope.isLed == true ? nil : .notLeaderOrFollower)
+            }
+        }
+        let resume: () -> Void = { [weak self] in self?.serve() }
+        active = Active(
+            queue: loaded.queue, writer: writer,
+            source: TaskSource(loaded.queue, scope, services, didRead: resume),
+            deadLetters: DeadLetterForwarder(loaded.queue, writer, scope, services, didFinish: resume))
+        for (call, run) in afterLoad.take() where call?.isComplete != true { run() }
+        serve()
+    }
+
+    /// The next request loads the queue again. A write in flight still completes its acknowledgements.
+    /// - Parameter error: for the waiting fetches.
+    func retire(_ error: ErrorCode?) {
+        if isRetired { return }
+        isRetired = true
+        didRetire(self)
+        loop.timers.cancel(timer.take()?.handle)
+        for (call, _) in afterLoad.take() {
+            call?.acknowledged(in: scope.key, error: ShareError(.notLeaderOrFollower))
+        }
+        while let call = fetches.popFirst() {
+            guard call.isFetching else { continue }
+            if let error { call.failFetch(in: scope.key, ShareError(error)) } else { call.endFetch() }
+        }
+        active?.source.dropCache(all: true)
+    }
+
+    /// Called every second.
+    func check() {
+        guard scope.isLed else { return retire(.notLeaderOrFollower) }
+        fetches.removeAll { !$0.isFetching }
+        afterLoad.removeAll { $0.call?.isComplete == true }
+        if !fetches.isEmpty { usedAt = loop.now }
+        // A fetch that does not wait has come and gone between two checks.
+        let isFetched = loop.now <= usedAt.adding(milliseconds: Self.revalidationMs)
+        serve()
+        guard let active else {
+            if loop.now > usedAt.adding(milliseconds: 5000), afterLoad.allSatisfy({ $0.call == nil }) {
+                retire(nil)
+            }
+            return
+        }
+        if loop.now > active.writer.confirmedAt.adding(milliseconds: Self.revalidationMs) {
+            active.source.dropCache(all: fetches.isEmpty)
+            if isFetched { active.writer.write() }
+        }
+        let isSettled =
+            active.writer.isIdle && active.queue.count(.acquired) + active.queue.count(.failed) == 0
+        if isSettled, loop.now > usedAt.adding(milliseconds: Self.idleMs) { retire(nil) }
+        // Only a write shows that a group with undeliverable dead letters was deleted.
+        if !isSettled, loop.now > active.writer.confirmedAt.adding(milliseconds: Self.idleMs) {
+            active.writer.write()
+        }
+    }
+
+    // MARK: - Requests
+
+    func acknowledge(_ batches: [Acknowledgement], for call: PendingShareCall) {
+        usedAt = loop.now
+        guard let active else {
+            return afterLoad.append((call, { [unowned self] in acknowledge(batches, for: call) }))
+        }
+        followRules(active.queue)
+        let key = scope.key
+        do throws(ShareError) {
+            try active.queue.acknowledge(
+                batches, from: call.call.member, call.call.session, now: loop.turn.now)
+        } catch {
+            return call.acknowledged(in: key, error: error)
+        }
+        if Canary.confirmsUnstoredAcknowledgement.isChosen { call.acknowledged(in: key, error: nil) }
+        active.writer.afterCommit {
+            call.acknowledged(in: key, error: $0 ? nil : ShareError(.notLeaderOrFollower))
+        }
+    }
+
+    func enqueue(_ call: PendingShareCall) {
+        usedAt = loop.now
+        if isRetired { return call.failFetch(in: scope.key, ShareError(.notLeaderOrFollower)) }
+        if fetches.count >= pruneAbove {
+            fetches = Array(fetches.lazy.filter(\.isFetching))[...]
+            pruneAbove = max(16, 2 * fetches.count)
+        }
+        fetches.append(call)
+        // Offsets are reset while a group is empty, so its first new session must not trust what is in memory.
+        if call.call.opensSession { active?.writer.write() }
+        serve()
+    }
+
+    func release(_ member: MemberHash, in session: SessionToken) {
+        guard let active else {
+            return afterLoad.append((nil, { [unowned self] in release(member, in: session) }))
+        }
+        active.queue.releaseAll(of: member, in: session, now: loop.turn.now)
+        serve()
+    }
+
+    /// Writes the dead letters of the unfinished tasks that retention is about to remove.
+    func expire(_ range: TaskExpiry) {
+        usedAt = loop.now
+        // Starting again finds the tasks that were in flight.
+        let swept = expiry.flatMap { $0.swept < $0.range.end ? $0.swept : nil } ?? 0
+        expiry = (range, swept, loop.now.adding(milliseconds: Self.revalidationMs))
+        // The group may have been reset since the queue was loaded.
+        active?.writer.write()
+        serve()
+    }
+
+    func cancel(_ lock: UInt32) {
+        active?.queue.cancel(lock, now: loop.turn.now)
+        serve()
+    }
+
+    func isHeld(_ lock: UInt32) -> Bool { active?.queue.isHeld(lock, now: loop.turn.now) ?? false }
+
+    var isAboutToHaveRecords: Bool { isLoading || active?.source.isReading == true }
+
+    /// An estimate for a fetch's `MinBytes`. Redeliveries and due records do not wait for it.
+    var availableBytes: Int {
+        guard let queue = active?.queue, let log = scope.bounds else { return 0 }
+        if queue.count(.ready) > 0 { return .max }
+        let bound = queue.rules.readsCommitted ? log.lastStable : log.highWatermark
+        let from = max(queue.position.nextOffset, log.start)
+        return from < bound ? log.reader.byteCount(from: Offset(from), bound: Offset(bound)) : 0
+    }
+
+    // MARK: - Serving
+
+    /// Does whatever has become possible. Follows every change of the queue, the log or the time.
+    func serve() {
+        guard let active, !isRetired else { return }
+        // Completing a call can lead back here.
+        if isServing { return mustServeAgain = true }
+        isServing = true
+        repeat {
+            mustServeAgain = false
+            guard let bounds = scope.bounds else {
+                isServing = false
+                return retire(.notLeaderOrFollower)
+            }
+            serve(active, bounds)
+        } while mustServeAgain && !isRetired
+        isServing = false
+        if active.queue.hasChanges { active.writer.write() }
+        active.deadLetters.startIfNeeded()
+        log.report(active.queue.takeEvents(), of: active.queue, scope, loop)
+        endOverdueFetches()
+        if !isRetired { schedule(at: active.queue.nextDeadline(now: loop.turn.now)) }
+    }
+
+    private func serve(_ active: Active, _ bounds: LogBounds) {
+        let queue = active.queue
+        followRules(queue)
+        // The rest follows the write.
+        if queue.changedPageCount < 256 {
+            queue.followLogStart(bounds.start, leaderEpoch: bounds.epoch(before: bounds.start))
+        }
+        queue.advance(to: loop.turn.now)
+        if let (range, swept, until) = expiry, queue.changedPageCount < 256 {
+            if loop.now > until || queue.rules.deadLetterTopic == nil {
+                expiry = nil
+            } else {
+                if swept < range.end {
+                    expiry?.swept = queue.expire(swept..<range.end, revokesLocks: range.revokesLocks)
+                }
+                active.source.expireUnread(range, log: bounds)
+            }
+        }
+        var index = fetches.startIndex
+        while index < fetches.endIndex, !active.writer.isFailing, queue.lockableCount > 0 {
+            let call = fetches[index]
+            if call.isFetching, call.mayAcquire {
+                guard acquire(for: call, active, bounds) || !call.room.isEmpty else { break }
+            }
+            index += 1
+        }
+        while fetches.first?.isFetching == false { fetches.removeFirst() }
+        if !fetches.isEmpty, let highWatermark = scope.partition.await(by: loop.id),
+            highWatermark.value != bounds.highWatermark
+        {
+            loop.post(.data(.advanced([scope.partition]), to: loop.id))
+        }
+    }
+
+    /// - Returns: false if there is no record for the call now.
+    private func acquire(for call: PendingShareCall, _ active: Active, _ bounds: LogBounds) -> Bool {
+        // A starting call that has records from here already gets no second lock.
+        if call.hasRecords(from: self) { return true }
+        let room = call.room
+        let selection = active.source.select(
+            count: min(room.records, active.queue.lockableCount), for: room, log: bounds,
+            mayDelay: !active.writer.isMemoryFull)
+        if selection.offsets.isEmpty { return false }
+        let acquisition = active.queue.acquire(
+            selection.offsets, for: call.call.member, call.call.session, now: loop.turn.now)
+        active.writer.afterCommit(call.add(acquisition, selection, from: self))
+        if services.cache.isFull { active.source.dropCache(all: true) }
+        return true
+    }
+
+    private func followRules(_ queue: DeliveryQueue) {
+        if rulesVersion == loop.topology.version { return }
+        (queue.rules, rulesVersion) = (services.rules(of: scope.group), loop.topology.version)
+    }
+
+    private func endOverdueFetches() {
+        if isAboutToHaveRecords { return }
+        // Fetches mostly have the same wait, so the overdue ones are first. Others end with their grace period.
+        for call in fetches.prefix(while: { $0.isOverdue || !$0.isFetching }) { call.endFetchIfOverdue() }
+    }
+
+    private func schedule(at deadline: Instant?) {
+        guard let deadline, timer.map({ deadline < $0.at }) ?? true else { return }
+        loop.timers.cancel(timer?.handle)
+        let handle = loop.timers.schedule(at: deadline) { [self] in
+            timer = nil
+            serve()
+        }
+        timer = (handle, deadline)
+    }
+}

@@ -1,0 +1,148 @@
+package import BrokerRuntime
+package import CoordinatorRuntime
+import Metadata
+package import Partitions
+package import Replication
+package import Requests
+import Shares
+import Vocabulary
+
+/// The share partitions of one data loop. All those of a group are on the same loop, so one fetch can wait for many.
+package final class SharePartitions: PartitionObserver {
+    private static let checkIntervalMs: Int64 = 1000
+
+    private let loop: LoopEnvironment
+    private let services: ShareServices
+    private let client: ShareStateClient
+    private lazy var retention: RetentionGuard = RetentionGuard(services, client: client) { [unowned self] in
+        send(.expire(group: $0, $1, $2), about: $0)
+    }
+    private var groups: [ExactText: [TopicIDPartition: SharePartition]] = [:]
+    private var byPartition: [ObjectIdentifier: [SharePartition]] = [:]
+    /// A connection has one request at a time.
+    private var calls: [SessionToken: PendingShareCall] = [:]
+    private var isCheckScheduled: Bool = false
+
+    package init(
+        loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections, client: ShareStateClient
+    ) {
+        (self.loop, self.client) = (loop, client)
+        services = ShareServices(loop: loop, writer: writer, peers: peers, client: client)
+        writer.addObserver(self)
+    }
+
+    func rules(of group: String) -> DeliveryRules { services.rules(of: group) }
+
+    // MARK: - Messages
+
+    private func owner(of group: String) -> LoopID {
+        let count = loop.broker.config.dataLoops
+        // With the default partition count and an even number of loops, this is often the coordinator's loop too.
+        return LoopID(Int(CoordinatorKind.partition(of: group, count: Int32(count))))
+    }
+
+    func execute(_ call: ShareCall, completion: @escaping (ShareOutcome) -> Void) {
+        if owner(of: call.group) == loop.id { return start(call, completion: completion) }
+        send(.call(call, LoopCallback(on: loop.id, completion)), about: call.group)
+    }
+
+    /// Through the mailbox even on this loop, because it may complete a request of the sender's connection.
+    func send(_ message: SharePartitionsMessage, about group: String) {
+        loop.post(.data(.share(message), to: owner(of: group)))
+    }
+
+    package func receive(_ message: any ShareMessage) {
+        if let check = message as? RetentionCheck { return retention.add(check) }
+        switch message as? SharePartitionsMessage {
+        case .call(let call, let callback): start(call) { [loop] in loop.post(callback.mail($0)) }
+        case .hurry(let session): calls[session]?.hurry()
+        case .disconnected(let group, let member, let session):
+            calls[session]?.abandon()
+            for partition in partitions(of: group) { partition.release(member, in: session) }
+        case .expire(let group, let key, let range):
+            if case .success(let partition) = partition(key, of: group) { partition.expire(range) }
+        case nil: invariantFailed("unknown share message \(type(of: message))")
+        }
+    }
+
+    // MARK: - Calls
+
+    private func start(_ call: ShareCall, completion: @escaping (ShareOutcome) -> Void) {
+        let pending = PendingShareCall(call, loop: loop, writeTimeoutMs: rules(of: call.group).writeTimeoutMs)
+        {
+            [unowned self] outcome in
+            calls[call.session] = nil
+            completion(outcome)
+        }
+        calls[call.session] = pending
+        var acknowledged: [SharePartition] = []
+        for (key, batches) in call.acknowledgements {
+            pending.acknowledging(in: key)
+            switch partition(key, of: call.group) {
+            case .failure(let error): pending.acknowledged(in: key, error: error)
+            case .success(let partition):
+                partition.acknowledge(batches, for: pending)
+                acknowledged.append(partition)
+            }
+        }
+        if call.closesSession {
+            for partition in partitions(of: call.group) { partition.release(call.member, in: call.session) }
+        }
+        var fetched: [SharePartition] = []
+        for key in call.fetch?.partitions ?? [] {
+            switch partition(key, of: call.group) {
+            case .failure(let error): pending.failFetch(in: key, error)
+            case .success(let partition): fetched.append(partition)
+            }
+        }
+        pending.start(fetchingFrom: fetched)
+        for partition in acknowledged { partition.serve() }
+    }
+
+    private func partition(_ key: TopicIDPartition, of group: String) -> Result<SharePartition, ShareError> {
+        if let known = groups[group]?[key] {
+            if known.scope.isLed { return .success(known) }
+            known.retire(.notLeaderOrFollower)
+        }
+        guard let partition = loop.topology.topic(id: key.topic)?.partition(key.partition),
+            let epoch = partition.epochLed
+        else { return .failure(ShareError(.notLeaderOrFollower)) }
+        let scope = QueueScope(group: group, partition: partition, epoch: epoch)
+        let created = SharePartition(scope, services) { [unowned self] in remove($0) }
+        groups[group, default: [:]][key] = created
+        byPartition[ObjectIdentifier(partition), default: []].append(created)
+        scheduleCheck()
+        return .success(created)
+    }
+
+    private func partitions(of group: String) -> [SharePartition] {
+        (groups[group] ?? [:]).sorted { $0.key < $1.key }.map(\.value)
+    }
+
+    private func remove(_ retired: SharePartition) {
+        let (group, id) = (retired.scope.group, ObjectIdentifier(retired.scope.partition))
+        groups[group]?[retired.scope.key] = nil
+        if groups[group]?.isEmpty == true { groups[group] = nil }
+        byPartition[id]?.removeAll { $0 === retired }
+        if byPartition[id]?.isEmpty == true { byPartition[id] = nil }
+    }
+
+    // MARK: - Events
+
+    package func partitionAdvanced(_ partition: Partition) {
+        if byPartition.isEmpty { return }
+        for shared in byPartition[ObjectIdentifier(partition)] ?? [] { shared.serve() }
+    }
+
+    private func scheduleCheck() {
+        guard !isCheckScheduled, !groups.isEmpty else { return }
+        isCheckScheduled = true
+        loop.timers.schedule(at: loop.now.adding(milliseconds: Self.checkIntervalMs)) { [unowned self] in
+            isCheckScheduled = false
+            for group in groups.keys.sorted() {
+                for partition in partitions(of: group.text) { partition.check() }
+            }
+            scheduleCheck()
+        }
+    }
+}

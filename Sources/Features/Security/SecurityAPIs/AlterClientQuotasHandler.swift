@@ -1,0 +1,82 @@
+package import BrokerRuntime
+package import Messages
+import Metadata
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// AlterClientQuotas (49). The changes of one entity succeed or fail together. Source: KIP-546, KIP-612.
+package final class AlterClientQuotasHandler: AnyBrokerHandler, AuditedHandler {
+    private typealias Entry = AlterClientQuotasRequest.EntryData
+
+    private let changes: SecurityChanges
+
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
+        changes = SecurityChanges(loop: loop, controller: controller)
+    }
+
+    package static func accesses(of request: AlterClientQuotasRequest, version: Int16) -> [Access] {
+        [Access(.alterConfigs, .cluster)]
+    }
+
+    package static func errorResponse(
+        to request: AlterClientQuotasRequest, _ error: ErrorCode, version: Int16
+    )
+        -> AlterClientQuotasResponse
+    {
+        response(to: request, request.entries.map { _ in MetadataError(error) })
+    }
+
+    package static func changes(
+        _ request: AlterClientQuotasRequest, _ response: AlterClientQuotasResponse, version: Int16
+    ) -> [AdminChange] {
+        if request.validateOnly { return [] }
+        return zip(request.entries, response.entries).map { entry, result in
+            let entity = entry.entity.map { "\($0.entityType)=\($0.entityName ?? "<default>")" }
+            let operations = entry.ops.map { $0.remove ? "remove \($0.key)" : "set \($0.key)=\($0.value)" }
+            return AdminChange(
+                Access(.alterConfigs, .cluster),
+                "alter quotas of \(entity.joined(separator: ",")): \(operations.joined(separator: ", "))",
+                error: result.errorCode)
+        }
+    }
+
+    package func handle(_ request: AlterClientQuotasRequest, _ reply: Reply<AlterClientQuotasResponse>) {
+        var items = request.entries.map { entry in
+            Result { () throws(MetadataError) in try Self.change(entry) }
+        }
+        var counts: [QuotaEntity: Int] = [:]
+        for case .success(let change) in items { counts[change.entity, default: 0] += 1 }
+        for case (let index, .success(let change)) in items.enumerated() where counts[change.entity] != 1 {
+            items[index] = .failure(MetadataError(.invalidRequest, "Each entity must appear at most once."))
+        }
+        changes.submitEach(items) {
+            .alterQuotas($0, validateOnly: request.validateOnly)
+        } completion: {
+            reply.send(Self.response(to: request, $0))
+        }
+    }
+
+    private static func change(_ entry: Entry) throws(MetadataError) -> QuotaChange {
+        QuotaChange(
+            entity: try QuotaEntity(components: entry.entity.map { ($0.entityType, $0.entityName) }),
+            settings: entry.ops.map { QuotaChange.Setting(key: $0.key, value: $0.remove ? nil : $0.value) })
+    }
+
+    private static func response(to request: AlterClientQuotasRequest, _ errors: [MetadataError?])
+        -> AlterClientQuotasResponse
+    {
+        var response = AlterClientQuotasResponse()
+        response.entries = zip(request.entries, errors).map { entry, error in
+            var result = AlterClientQuotasResponse.EntryData()
+            (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
+            result.entity = entry.entity.map { given in
+                var component = AlterClientQuotasResponse.EntityData()
+                (component.entityType, component.entityName) = (given.entityType, given.entityName)
+                return component
+            }
+            return result
+        }
+        return response
+    }
+}

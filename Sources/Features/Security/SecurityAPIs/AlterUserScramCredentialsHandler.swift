@@ -1,0 +1,117 @@
+import Authentication
+package import BrokerRuntime
+package import Messages
+import Metadata
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// AlterUserScramCredentials (51). The salted password, which is enough to log in, never leaves this handler: the
+/// controller gets only the keys derived from it. Source: KIP-554.
+package final class AlterUserScramCredentialsHandler: AnyBrokerHandler, AuditedHandler {
+    package typealias Request = AlterUserScramCredentialsRequest
+
+    private let changes: SecurityChanges
+    /// This broker's own.
+    private let logins: [SASLLogin]
+
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
+        changes = SecurityChanges(loop: loop, controller: controller)
+        logins = loop.broker.config.security.listeners.values.compactMap(\.login)
+    }
+
+    package static func accesses(of request: Request, version: Int16) -> [Access] {
+        [Access(.alter, .cluster)]
+    }
+
+    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+        -> AlterUserScramCredentialsResponse
+    {
+        response(users(in: request).all.map { ($0.user, MetadataError(error)) })
+    }
+
+    package static func changes(
+        _ request: Request, _ response: AlterUserScramCredentialsResponse, version: Int16
+    )
+        -> [AdminChange]
+    {
+        let errors = Dictionary(response.results.map { ($0.user.exact, $0.errorCode) }) { first, _ in first }
+        func change(_ verb: String, _ user: String, _ code: Int8) -> AdminChange {
+            let mechanism = ScramMechanism(rawValue: code)?.name ?? "unknown"
+            return AdminChange(
+                Access(.alter, .cluster), "\(verb) \(mechanism) credential of user \(user)",
+                error: errors[user] ?? ErrorCode.unknownServerError.rawValue)
+        }
+        return request.deletions.map { change("delete", $0.name, $0.mechanism) }
+            + request.upsertions.map { change("set", $0.name, $0.mechanism) }
+    }
+
+    package func handle(_ request: Request, _ reply: Reply<AlterUserScramCredentialsResponse>) {
+        let users = Self.users(in: request).all
+        // Checked before any key is derived.
+        do throws(MetadataError) {
+            try SecurityLimits.checkItemCount(request.deletions.count + request.upsertions.count)
+        } catch {
+            return reply.send(Self.response(users.map { ($0.user, error) }))
+        }
+        var wanted: [ExactText: ScramChange] = [:]
+        for deletion in request.deletions {
+            wanted[deletion.name] = ScramChange(
+                user: deletion.name, mechanism: deletion.mechanism, credential: nil)
+        }
+        for upsertion in request.upsertions { wanted[upsertion.name] = Self.change(upsertion) }
+        let items = users.map { user, isRepeated -> Result<ScramChange, MetadataError> in
+            if let change = wanted[user], !isRepeated {
+                return refusal(of: change).map { .failure($0) } ?? .success(change)
+            }
+            return .failure(
+                MetadataError(
+                    .duplicateResource, "A user credential cannot be altered twice in the same request"))
+        }
+        changes.submitEach(items, as: SecurityCommand.alterScram) { errors in
+            reply.send(Self.response(zip(users, errors).map { ($0.user, $1) }))
+        }
+    }
+
+    /// Without their user, brokers cannot form a quorum again, and so nobody could re-create it.
+    private func refusal(of change: ScramChange) -> MetadataError? {
+        let isOwn = logins.contains {
+            $0.user.exact == change.user.exact && $0.mechanism.scram?.rawValue == change.mechanism
+        }
+        guard isOwn, change.credential == nil else { return nil }
+        return MetadataError(
+            .policyViolation, "Brokers log in with this credential. Move them to another user first.")
+    }
+
+    private static func users(in request: Request) -> NamedUsers {
+        NamedUsers(request.deletions.map(\.name) + request.upsertions.map(\.name))
+    }
+
+    /// With an unknown mechanism the keys stay empty, and the controller refuses the change.
+    private static func change(_ upsertion: Request.ScramCredentialUpsertion) -> ScramChange {
+        let keys = ScramMechanism(rawValue: upsertion.mechanism).map {
+            ScramCredential(
+                $0, salt: upsertion.salt, saltedPassword: upsertion.saltedPassword,
+                iterations: upsertion.iterations)
+        }
+        return ScramChange(
+            user: upsertion.name, mechanism: upsertion.mechanism,
+            credential: StoredScramCredential(
+                salt: upsertion.salt, storedKey: keys?.storedKey ?? [], serverKey: keys?.serverKey ?? [],
+                iterations: upsertion.iterations))
+    }
+
+    private static func response(_ results: [(user: String, error: MetadataError?)])
+        -> AlterUserScramCredentialsResponse
+    {
+        var response = AlterUserScramCredentialsResponse()
+        response.results = results.map { user, error in
+            var result = AlterUserScramCredentialsResponse.AlterUserScramCredentialsResult()
+            (result.user, result.errorCode, result.errorMessage) = (
+                user, error?.code.rawValue ?? 0, error?.message
+            )
+            return result
+        }
+        return response
+    }
+}

@@ -1,0 +1,92 @@
+package import BrokerRuntime
+package import Messages
+import Metadata
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// DeleteAcls (31). The controller applies the filters, so they also match ACLs that this broker has not seen yet.
+/// Source: KIP-140, KIP-290.
+package final class DeleteAclsHandler: AnyBrokerHandler, AuditedHandler {
+    private typealias Match = DeleteAclsResponse.DeleteAclsMatchingAcl
+
+    private let changes: SecurityChanges
+
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
+        changes = SecurityChanges(loop: loop, controller: controller)
+    }
+
+    package static func accesses(of request: DeleteAclsRequest, version: Int16) -> [Access] {
+        [Access(.alter, .cluster)]
+    }
+
+    package static func errorResponse(to request: DeleteAclsRequest, _ error: ErrorCode, version: Int16)
+        -> DeleteAclsResponse
+    {
+        response(request.filters.map { _ in .failure(MetadataError(error)) })
+    }
+
+    /// One entry for each deleted ACL, and for each filter that failed: it may still have taken effect.
+    package static func changes(_ request: DeleteAclsRequest, _ response: DeleteAclsResponse, version: Int16)
+        -> [AdminChange]
+    {
+        let access = Access(.alter, .cluster)
+        return zip(request.filters, response.filterResults).flatMap { filter, result -> [AdminChange] in
+            guard result.errorCode != 0 else {
+                return result.matchingAcls.map { AdminChange(access, "delete ACL \(describe($0))", error: 0) }
+            }
+            let scope =
+                "resource \(filter.resourceNameFilter ?? "<any>") and principal \(filter.principalFilter ?? "<any>")"
+            return [AdminChange(access, "delete ACLs of \(scope)", error: result.errorCode)]
+        }
+    }
+
+    package func handle(_ request: DeleteAclsRequest, _ reply: Reply<DeleteAclsResponse>) {
+        guard changes.loop.broker.config.authorizer != nil else {
+            return reply.send(Self.response(request.filters.map { _ in .failure(.noAuthorizer) }))
+        }
+        let filters = request.filters.map { filter in
+            Result { () throws(MetadataError) in try ACLFilter(filter) }
+        }
+        changes.submitValid(filters, as: SecurityCommand.deleteACLs) {
+            reply -> [Result<[ACLBinding], MetadataError>]? in
+            guard case .deletedACLs(let matches) = reply else { return nil }
+            return matches.map { .success($0) }
+        } completion: {
+            reply.send(Self.response($0))
+        }
+    }
+
+    private static func response(_ outcomes: [Result<[ACLBinding], MetadataError>]) -> DeleteAclsResponse {
+        var response = DeleteAclsResponse()
+        response.filterResults = outcomes.map { outcome in
+            var result = DeleteAclsResponse.DeleteAclsFilterResult()
+            switch outcome {
+            case .success(let acls): (result.matchingAcls, result.errorMessage) = (acls.map(match), nil)
+            case .failure(let error):
+                (result.errorCode, result.errorMessage) = (error.code.rawValue, error.message)
+            }
+            return result
+        }
+        return response
+    }
+
+    private static func match(_ acl: ACLBinding) -> Match {
+        var match = Match()
+        match.errorMessage = nil
+        (match.resourceType, match.resourceName) = (acl.resourceType.rawValue, acl.resourceName.text)
+        match.patternType = acl.patternType.rawValue
+        (match.principal, match.host) = (acl.principal.text, acl.host)
+        (match.operation, match.permissionType) = (acl.operation.rawValue, acl.permission.rawValue)
+        return match
+    }
+
+    private static func describe(_ match: Match) -> String {
+        var acl = CreateAclsRequest.AclCreation()
+        (acl.resourceType, acl.resourceName) = (match.resourceType, match.resourceName)
+        acl.resourcePatternType = match.patternType
+        (acl.principal, acl.host) = (match.principal, match.host)
+        (acl.operation, acl.permissionType) = (match.operation, match.permissionType)
+        return (try? ACLBinding(acl))?.description ?? "with an invalid code"
+    }
+}

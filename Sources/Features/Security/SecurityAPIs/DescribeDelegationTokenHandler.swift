@@ -1,0 +1,71 @@
+package import BrokerRuntime
+package import Messages
+import Metadata
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// DescribeDelegationToken (41). The response holds each token's HMAC, so seeing a token is as good as owning it.
+/// Source: KIP-48, KIP-373.
+package final class DescribeDelegationTokenHandler: AnyBrokerHandler {
+    package typealias Request = DescribeDelegationTokenRequest
+
+    private let tokens: TokenService
+
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
+        tokens = TokenService(loop: loop, controller: controller)
+    }
+
+    /// `handle` leaves out the tokens that the sender may not see.
+    package static func accesses(of request: Request, version: Int16) -> [Access] { [] }
+
+    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+        -> DescribeDelegationTokenResponse
+    {
+        var response = DescribeDelegationTokenResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    package func handle(_ request: Request, _ reply: Reply<DescribeDelegationTokenResponse>) {
+        let origin = reply.context.origin
+        if let error = tokens.refusal(for: origin) { return reply.fail(error) }
+        let named = request.owners.map { owners in
+            Set(owners.map { PrincipalParts(type: $0.principalType, name: $0.principalName).text.exact })
+        }
+        let permissions = tokens.loop.permissions(for: reply.context)
+        let visible = tokens.loop.image.credentials.tokens { token in
+            let principals = token.principals
+            if let named, !principals.contains(where: named.contains) { return false }
+            return principals.contains(origin.principal.name)
+                || permissions.allows(Access(.describe, .delegationToken(token.id.exact)))
+                || permissions.allows(Access(.describeTokens, .user(token.owner.exact)))
+        }
+        var response = DescribeDelegationTokenResponse()
+        response.tokens = visible.map { describe($0, version: reply.version) }
+        reply.send(response, ifTooLarge: .policyViolation)
+    }
+
+    private func describe(_ token: DelegationToken, version: Int16)
+        -> DescribeDelegationTokenResponse.DescribedDelegationToken
+    {
+        let (owner, requester) = (PrincipalParts(token.owner), PrincipalParts(token.requester))
+        var entry = DescribeDelegationTokenResponse.DescribedDelegationToken()
+        (entry.principalType, entry.principalName) = (owner.type, owner.name)
+        if version >= 3 {
+            entry.tokenRequesterPrincipalType = requester.type
+            entry.tokenRequesterPrincipalName = requester.name
+        }
+        entry.issueTimestamp = token.issuedAtMs
+        entry.expiryTimestamp = token.expiresAtMs
+        entry.maxTimestamp = token.maxAtMs
+        (entry.tokenId, entry.hmac) = (token.id, tokens.hmac(ofToken: token.id))
+        entry.renewers = token.renewers.map { principal in
+            let parts = PrincipalParts(principal)
+            var renewer = DescribeDelegationTokenResponse.DescribedDelegationTokenRenewer()
+            (renewer.principalType, renewer.principalName) = (parts.type, parts.name)
+            return renewer
+        }
+        return entry
+    }
+}

@@ -1,0 +1,76 @@
+package import BrokerRuntime
+package import Messages
+import Metadata
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// DescribeUserScramCredentials (50): mechanisms and iteration counts, never salts or keys. Source: KIP-554.
+package final class DescribeUserScramCredentialsHandler: AnyBrokerHandler {
+    package typealias Request = DescribeUserScramCredentialsRequest
+    private typealias UserResult = DescribeUserScramCredentialsResponse.DescribeUserScramCredentialsResult
+
+    private let loop: ControlEnvironment
+
+    package init(loop: ControlEnvironment) { self.loop = loop }
+
+    package static func accesses(of request: Request, version: Int16) -> [Access] {
+        [Access(.describe, .cluster)]
+    }
+
+    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+        -> DescribeUserScramCredentialsResponse
+    {
+        response(to: request, MetadataError(error))
+    }
+
+    package func handle(_ request: Request, _ reply: Reply<DescribeUserScramCredentialsResponse>) {
+        do throws(MetadataError) { try loop.image.require(.security) } catch {
+            return reply.send(Self.response(to: request, error))
+        }
+        let credentials = loop.image.credentials
+        let named = (request.users ?? []).map(\.name)
+        var response = DescribeUserScramCredentialsResponse()
+        response.errorMessage = nil
+        response.results = NamedUsers(named.isEmpty ? credentials.userNames : named).all.map {
+            user, isRepeated in
+            if isRepeated {
+                let message =
+                    "Cannot describe SCRAM credentials for the same user twice in a single request: "
+                return Self.result(
+                    user, MetadataError(.duplicateResource, message + SecurityLimits.shortened(user)))
+            }
+            let stored = credentials.scram(user: user)
+            if stored.isEmpty {
+                let message = "Attempt to describe a user credential that does not exist: "
+                return Self.result(
+                    user, MetadataError(.resourceNotFound, message + SecurityLimits.shortened(user)))
+            }
+            var result = Self.result(user, nil)
+            result.credentialInfos = stored.map { entry in
+                var info = DescribeUserScramCredentialsResponse.CredentialInfo()
+                (info.mechanism, info.iterations) = (entry.mechanism, entry.credential.iterations)
+                return info
+            }
+            return result
+        }
+        reply.send(response, ifTooLarge: .policyViolation)
+    }
+
+    private static func result(_ user: String, _ error: MetadataError?) -> UserResult {
+        var result = UserResult()
+        (result.user, result.errorCode, result.errorMessage) = (
+            user, error?.code.rawValue ?? 0, error?.message
+        )
+        return result
+    }
+
+    private static func response(to request: Request, _ error: MetadataError)
+        -> DescribeUserScramCredentialsResponse
+    {
+        var response = DescribeUserScramCredentialsResponse()
+        (response.errorCode, response.errorMessage) = (error.code.rawValue, error.message)
+        response.results = (request.users ?? []).map { result($0.name, error) }
+        return response
+    }
+}

@@ -1,0 +1,46 @@
+package import BrokerRuntime
+package import Messages
+import Metadata
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// ExpireDelegationToken (40): sets a token's expiry time, or with a negative period deletes it. Source: KIP-48.
+package final class ExpireDelegationTokenHandler: AnyBrokerHandler {
+    package typealias Request = ExpireDelegationTokenRequest
+
+    private let tokens: TokenService
+
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
+        tokens = TokenService(loop: loop, controller: controller)
+    }
+
+    /// ACLs do not apply. The controller checks that the sender is the owner or a renewer.
+    package static func accesses(of request: Request, version: Int16) -> [Access] { [] }
+
+    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+        -> ExpireDelegationTokenResponse
+    {
+        response(error, expiresAtMs: TokenService.noTime)
+    }
+
+    package func handle(_ request: Request, _ reply: Reply<ExpireDelegationTokenResponse>) {
+        // Unlike in Kafka, a super user can revoke any token, such as that of a deleted user.
+        let revokes =
+            request.expiryTimePeriodMs < 0
+            && tokens.loop.broker.config.authorizer?.isSuperUser(reply.context.origin.principal) == true
+        tokens.changeExpiry(ofToken: request.hmac, for: reply.context, "expire") {
+            [loop = tokens.loop] id, principal in
+            let owner = revokes ? loop.image.delegationToken(id: id)?.owner : nil
+            return .expireToken(id: id, by: owner ?? principal, periodMs: request.expiryTimePeriodMs)
+        } completion: {
+            reply.send(Self.response($0, expiresAtMs: $1))
+        }
+    }
+
+    private static func response(_ error: ErrorCode, expiresAtMs: Int64) -> ExpireDelegationTokenResponse {
+        var response = ExpireDelegationTokenResponse()
+        (response.errorCode, response.expiryTimestampMs) = (error.rawValue, expiresAtMs)
+        return response
+    }
+}

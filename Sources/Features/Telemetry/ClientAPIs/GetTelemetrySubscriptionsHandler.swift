@@ -1,0 +1,50 @@
+package import BrokerRuntime
+package import Messages
+import Records
+package import Requests
+import Telemetry
+package import Vocabulary
+
+/// GetTelemetrySubscriptions (71): tells a client which metrics to push, and how often. Source: KIP-714.
+package final class GetTelemetrySubscriptionsHandler: AnyBrokerHandler {
+    private let loop: LoopEnvironment
+    private let sessions: TelemetrySessions
+
+    package init(loop: LoopEnvironment, sessions: TelemetrySessions) {
+        self.loop = loop
+        self.sessions = sessions
+    }
+
+    package static func accesses(of request: GetTelemetrySubscriptionsRequest, version: Int16) -> [Access] {
+        []
+    }
+
+    package static func errorResponse(
+        to request: GetTelemetrySubscriptionsRequest, _ error: ErrorCode, version: Int16
+    ) -> GetTelemetrySubscriptionsResponse {
+        var response = GetTelemetrySubscriptionsResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    package func handle(
+        _ request: GetTelemetrySubscriptionsRequest, _ reply: Reply<GetTelemetrySubscriptionsResponse>
+    ) {
+        let id = request.clientInstanceId == .zero ? UUID128(using: &loop.random) : request.clientInstanceId
+        guard let (session, _) = sessions.session(of: id, reply.context) else {
+            return reply.fail(.invalidRequest)
+        }
+        let error = session.instance.acceptSubscriptionRequest(at: loop.now)
+        guard error == .none else { return reply.fail(error) }
+        let requested = session.instance.requested
+        var response = GetTelemetrySubscriptionsResponse()
+        (response.clientInstanceId, response.subscriptionId) = (id, requested.subscriptionID(for: id))
+        response.requestedMetrics = requested.prefixesForClient
+        response.pushIntervalMs = requested.intervalMs
+        response.acceptedCompressionTypes = [Codec.zstd, .lz4, .gzip, .snappy].map { Int8($0.rawValue) }
+        response.telemetryMaxBytes = Int32(clamping: sessions.bytesMax)
+        // Prometheus' counters are cumulative.
+        response.deltaTemporality = false
+        reply.send(response)
+    }
+}

@@ -1,0 +1,86 @@
+package import BrokerRuntime
+package import Messages
+import Metadata
+import Partitions
+package import Requests
+import Telemetry
+package import Vocabulary
+
+/// ListClients (9008, Needletail's own): the clients that are connected to one broker. Each loop lists its own.
+package final class ListClientsHandler: APIHandler {
+    private let loop: LoopEnvironment
+    private let connections: ClientConnections
+
+    package init(loop: LoopEnvironment, connections: ClientConnections) {
+        self.loop = loop
+        self.connections = connections
+    }
+
+    package static func accesses(of request: ListClientsRequest, version: Int16) -> [Access] {
+        [Access(.describe, .cluster)]
+    }
+
+    package static func route(_ request: ListClientsRequest, with router: Router) -> Route<ListClientsRequest>
+    {
+        guard let broker = router.intendedBroker else { return Route(rejecting: .brokerNotAvailable) }
+        guard broker == .here else {
+            let mayForward = router.topology.image.metadataVersion >= .clientTelemetry
+            return mayForward ? Route(to: broker) : Route(rejecting: .unsupportedVersion)
+        }
+        return Route(parts: router.allLoops.map { ($0, request) }, .toBroker) { merged, part in
+            merged.clients += part.clients
+            merged.omittedConnections += part.omittedConnections
+        }
+        .afterMerge { response in
+            var list = ClientList()
+            list.add(response)
+            response = list.response(clientsMax: clientsMax(request))
+        }
+    }
+
+    package static func errorResponse(to request: ListClientsRequest, _ error: ErrorCode, version: Int16)
+        -> ListClientsResponse
+    {
+        var response = ListClientsResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    package func handle(_ request: ListClientsRequest, _ reply: Reply<ListClientsResponse>) {
+        var list = ClientList()
+        for connection in connections.all where Self.isListed(connection) { list.add(describe(connection)) }
+        reply.send(list.response(clientsMax: Self.clientsMax(request)))
+    }
+
+    private static func clientsMax(_ request: ListClientsRequest) -> Int {
+        min(max(0, Int(request.maxClients)), 10_000)
+    }
+
+    /// A forwarded request counts at the broker that its client is connected to.
+    private static func isListed(_ connection: BrokerConnection) -> Bool {
+        let client = connection.client
+        return client.origin.kind == .client && client.isAuthenticationComplete
+            && connection.usage.requests > 0
+    }
+
+    private func describe(_ connection: BrokerConnection) -> ListClientsResponse.ListedClient {
+        let (usage, origin) = (connection.usage, connection.client.origin)
+        var client = ListClientsResponse.ListedClient()
+        client.principal = String(decoding: origin.principal.name.text.utf8.prefix(1024), as: UTF8.self)
+        (client.clientId, client.host) = (ClientList.shortened(connection.clientID), origin.address)
+        (client.softwareName, client.softwareVersion) = (usage.softwareName, usage.softwareVersion)
+        (client.connections, client.connectedMs) = (1, loop.now.milliseconds(since: usage.openedAt))
+        (client.requests, client.errors) = (Int64(usage.requests), Int64(usage.errors))
+        (client.requestBytes, client.responseBytes) = (Int64(usage.requestBytes), Int64(usage.responseBytes))
+        client.throttledMs = usage.throttledNanoseconds / 1_000_000
+        if let (code, time) = usage.lastError {
+            (client.lastError, client.lastErrorAgeMs) = (
+                Int32(code.rawValue), loop.now.milliseconds(since: time)
+            )
+        }
+        if let latency = (connection.client.telemetry as? TelemetrySession)?.latencyMs {
+            (client.latencyAvgMs, client.latencyMaxMs) = latency
+        }
+        return client
+    }
+}

@@ -1,0 +1,58 @@
+package import BrokerRuntime
+import CoordinatorRuntime
+package import Messages
+package import Requests
+import Transactions
+package import Vocabulary
+
+/// DescribeTransactions (65). Source: KIP-664.
+package final class DescribeTransactionsHandler: APIHandler {
+    private let transactions: TransactionCoordinator
+
+    package init(transactions: TransactionCoordinator) { self.transactions = transactions }
+
+    /// `route` checks each transactional id, and `handle` filters the topics.
+    @_optimize(none)
+    package static func accesses(of request: DescribeTransactionsRequest, version: Int16) -> [Access] { [] }
+
+    @_optimize(none)
+    package static func route(_ request: DescribeTransactionsRequest, with router: Router) -> Route<
+        DescribeTransactionsRequest
+    > {
+        var request = request
+        request.transactionalIds = request.transactionalIds.uniqued { $0 }
+        return Route(request, items: \.transactionalIds, results: \.transactionStates, .toCoordinator) {
+            router.denial(of: Access(.describe, transactionalID: $0))
+                ?? router.coordinator(.transaction, of: $0)
+        }
+    }
+
+    @_optimize(none)
+    package static func errorResponse(
+        to request: DescribeTransactionsRequest, _ error: ErrorCode, version: Int16
+    ) -> DescribeTransactionsResponse {
+        var response = DescribeTransactionsResponse()
+        response.transactionStates = request.transactionalIds.uniqued { $0 }.map { .init($0, error) }
+        return response
+    }
+
+    @_optimize(none)
+    package func handle(_ request: DescribeTransactionsRequest, _ reply: Reply<DescribeTransactionsResponse>)
+    {
+        let permissions = transactions.permissions(for: reply.context)
+        var dependencies: [ShardState] = []
+        var response = DescribeTransactionsResponse()
+        response.transactionStates = request.transactionalIds.uniqued { $0 }.map { id in
+            if id.isEmpty { return .init(id, .invalidRequest) }
+            switch transactions.runtime.shard(for: id, writes: false) {
+            case .failure(let error): return .init(id, error)
+            case .success(let shard):
+                dependencies.append(shard.state(of: id))
+                var state = shard.machine.describe(id)
+                state.topics.removeAll { !permissions.allows(Access(.describe, topic: $0.topic)) }
+                return state
+            }
+        }
+        transactions.runtime.respond(reply, response, after: dependencies)
+    }
+}

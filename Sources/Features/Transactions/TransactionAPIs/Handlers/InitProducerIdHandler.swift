@@ -1,0 +1,59 @@
+package import BrokerRuntime
+package import Messages
+package import Requests
+import Transactions
+package import Vocabulary
+
+/// InitProducerId (22). Source: KIP-98, KIP-360.
+package final class InitProducerIdHandler: APIHandler {
+    private let loop: LoopEnvironment
+    private let transactions: TransactionCoordinator
+
+    package init(loop: LoopEnvironment, transactions: TransactionCoordinator) {
+        self.loop = loop
+        self.transactions = transactions
+    }
+
+    /// `route` checks a producer without a transactional id.
+    @_optimize(none)
+    package static func accesses(of request: InitProducerIdRequest, version: Int16) -> [Access] {
+        guard let id = request.transactionalId else { return [] }
+        return [Access(.write, transactionalID: id)]
+            + (request.enable2Pc ? [Access(.twoPhaseCommit, transactionalID: id)] : [])
+    }
+
+    package static func route(_ request: InitProducerIdRequest, with router: Router) -> Route<
+        InitProducerIdRequest
+    > {
+        if let id = request.transactionalId {
+            return Route(to: router.coordinator(.transaction, of: id), .toCoordinator)
+        }
+        // KIP-679.
+        let denied = router.denial(of: Access(.idempotentWrite, .cluster))
+        return Route(to: denied ?? .here)
+    }
+
+    @_optimize(none)
+    package static func errorResponse(to request: InitProducerIdRequest, _ error: ErrorCode, version: Int16)
+        -> InitProducerIdResponse
+    {
+        InitProducerIdResponse(error)
+    }
+
+    package func handle(_ request: InitProducerIdRequest, _ reply: Reply<InitProducerIdResponse>) {
+        if let id = request.transactionalId { return transactions.initProducer(id, request, reply) }
+        guard (request.producerId == -1) == (request.producerEpoch == -1) else {
+            return reply.fail(.invalidRequest)
+        }
+        // A producer that already has an id gets a new one, as in Kafka. Without a transactional id, the broker
+        // cannot tell whether the sender owns that id, and an epoch bump would fence the owner.
+        let callback = LoopCallback<Int64?>(on: loop.id) { id in
+            // All clients retry this code. Some take the others as fatal.
+            guard let id else { return reply.fail(.coordinatorLoadInProgress) }
+            var response = InitProducerIdResponse()
+            (response.producerId, response.producerEpoch) = (id, 0)
+            reply.send(response)
+        }
+        loop.post(.control(.nextProducerID(callback)))
+    }
+}

@@ -1,0 +1,93 @@
+package import BrokerRuntime
+import HTTPServing
+package import Host
+import Logging
+import Metadata
+import Partitions
+import Vocabulary
+
+/// What the console and its API need of the node.
+package struct ConsoleHost: Sendable {
+    package let broker: Broker
+    package let reactor: Reactor
+    package let access: APIAccess
+    package let originGuard: OriginGuard
+    package let connectionsMax: Int
+    package let isServing: @Sendable () -> Bool
+}
+
+/// Divides the HTTP port's requests between the console and the operator routes.
+struct HTTPRoutes {
+    private let broker: Broker
+    private let reactor: Reactor
+    private let state: NodeState
+    private let httpListener: Listener?
+    private let authenticator: HTTPAuthenticator
+    private let policy: ClientListenerPolicy
+    private let audit: HTTPAudit
+    private let configs: EffectiveConfigs
+
+    init(_ broker: Broker, _ reactor: Reactor, _ state: NodeState, settings: BrokerSettings, logger: Logger) {
+        (self.broker, self.reactor, self.state, httpListener) = (
+            broker, reactor, state, settings.httpListener
+        )
+        // The admin clients of a controller-only node are those of its controller listeners.
+        let listeners = (broker.config.isControllerOnly ? settings.controllerListeners : settings.listeners)
+            .map(\.name)
+        authenticator = HTTPAuthenticator(broker.config.security, clientListeners: listeners)
+        (policy, audit) = (ClientListenerPolicy(broker, listeners: listeners), HTTPAudit(logger))
+        configs = EffectiveConfigs(
+            image: ClusterImage(), broker: broker.config.nodeID, staticProperties: broker.config.properties)
+    }
+
+    func host(at listener: Listener?, connectionsMax: Int) -> ConsoleHost {
+        let host = listener?.host ?? ""
+        let advertised = broker.config.endpoints.map(\.host) + [broker.config.quorum.endpoint?.host ?? ""]
+        let originGuard = OriginGuard(
+            ownNames: advertised + [host, Node.hostName()], allowed: configs.list("http.allowed.hosts"))
+
+        let access = APIAccess(broker, authenticator, policy, audit, isOnLoopback: Self.isLoopback(host))
+        return ConsoleHost(
+            broker: broker, reactor: reactor, access: access, originGuard: originGuard,
+            connectionsMax: connectionsMax
+        ) { [state] in state.phase == .ready }
+    }
+
+    func ofHTTPPort(
+        _ limits: ConnectionLimits, connectionsMax: Int, console: ((ConsoleHost) -> HTTPServer.Respond)?
+    ) -> HTTPServer.Routes {
+        let consoleHost = host(at: httpListener, connectionsMax: connectionsMax)
+        let (originGuard, access) = (consoleHost.originGuard, consoleHost.access)
+        let operatorRoutes = Console.routes(
+            broker, reactor, limits, state, access: HTTPAccess(broker, authenticator, policy, audit))
+        let consoleRoutes = configs.isOn("http.console.enable") ? console?(consoleHost) : nil
+
+        let consoleIsOff = HTTPServer.Answer.error(
+            404, "NOT_FOUND", "The console and its API are off. Set http.console.enable=true.")
+        let admitBody: HTTPServer.AdmitBody = { head in
+            consoleRoutes == nil
+                ? consoleIsOff : originGuard.refusal(of: head) ?? access.refusal(ofHead: head)
+        }
+        let respond: HTTPServer.Respond = { request, respond in
+            if request.isForAPI
+                || !request.isPost && (request.path == "/" || request.path.hasPrefix("/assets/"))
+            {
+                guard let consoleRoutes else { return respond(consoleIsOff) }
+                return consoleRoutes(request, respond)
+            }
+            // Only browsers send this header, and they always do with a POST.
+            if request.isPost, !request.headers["origin"].isEmpty,
+                let refusal = originGuard.refusal(of: request)
+            {
+                return respond(refusal)
+            }
+            operatorRoutes(request, respond)
+        }
+        return (admitBody, respond)
+    }
+
+    private static func isLoopback(_ host: String) -> Bool {
+        host == "localhost" || host == "::1"
+            || host.hasPrefix("127.") && host.allSatisfy { $0.isNumber || $0 == "." }
+    }
+}

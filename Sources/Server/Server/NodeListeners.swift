@@ -1,0 +1,99 @@
+import BrokerRuntime
+import Glibc
+import Host
+import Logging
+import Metadata
+
+/// The broker's listening sockets: the data loops' for Kafka's clients, the quorum loop's for other replicas and for
+/// ZooKeeper's clients, and the one for HTTP.
+struct NodeListeners {
+    /// As opened: with the ports that were asked for as 0.
+    private(set) var clients: [Listener] = []
+    private(set) var controllers: [Listener] = []
+    private(set) var zookeepers: [Listener] = []
+    private(set) var http: Listener?
+    private(set) var registry: Listener?
+    private(set) var ofDataLoops: [OpenListener] = []
+    private(set) var ofQuorumLoop: [OpenListener] = []
+    private(set) var ofHTTP: OpenListener?
+    private(set) var ofRegistry: OpenListener?
+
+    var all: [Listener] { clients + controllers + zookeepers }
+
+    /// A replica that is silent so long is not there any more.
+    private static let replicaDeadMs: Int32 = 10_000
+    /// Replicas say hello, and ZooKeeper's clients ask for their session, as soon as they are connected.
+    private static let greetingMs: Int64 = 10_000
+
+    /// Opens all of them, or none.
+    /// - Parameter mayMove: takes any port for ZooKeeper's clients and for HTTP when the one asked for is unavailable.
+    init(
+        _ settings: BrokerSettings, limits: ListenerLimits, mayMove: Bool, _ logger: Logger
+    ) throws(SettingsProblems) {
+        do throws(SettingsProblem) {
+            for listener in settings.listeners {
+                var open = try OpenListener.open(listener, backlog: settings.backlog)
+                open.limits = limits[listener.name]
+                ofDataLoops.append(open)
+                clients.append(listener.at(open.port))
+            }
+            for listener in settings.controllerListeners {
+                var open = try OpenListener.open(listener, backlog: settings.backlog)
+                open.limits = limits[listener.name]
+                open.deadPeerMs = Self.replicaDeadMs
+                open.greetingMs = Self.greetingMs
+                open.isForReplicas = true
+                ofQuorumLoop.append(open)
+                controllers.append(listener.at(open.port))
+            }
+            let zookeeperClients = ConnectionLimits(
+                perAddressMax: settings.broker.zookeeper.connectionsPerAddressMax,
+                perAddressRefusal: .init(property: "zookeeper.maxClientCnxns"), within: limits.broker)
+            for listener in settings.zookeeperListeners {
+                var open = try Self.open(
+                    listener, settings.backlog, property: "zookeeper.listeners", mayMove: mayMove, logger)
+                open.limits = zookeeperClients
+                open.greetingMs = Self.greetingMs
+                ofQuorumLoop.append(open)
+                zookeepers.append(listener.at(open.port))
+            }
+            if let listener = settings.httpListener {
+                let open = try Self.open(
+                    listener, settings.backlog, property: "http.listener", mayMove: mayMove || settings.mayMoveHTTP, logger)
+                ofHTTP = open
+                http = listener.at(open.port)
+            }
+            if let listener = settings.registryListener, !settings.broker.isControllerOnly {
+                let open = try Self.open(listener, settings.backlog, property: SchemaConfig.listener, mayMove: mayMove, logger)
+                (ofRegistry, registry) = (open, listener.at(open.port))
+            }
+        } catch {
+            close()
+            throw SettingsProblems(problems: [error])
+        }
+    }
+
+    /// Before loops run that own them.
+    func close() {
+        for listener in ofDataLoops + ofQuorumLoop + [ofHTTP, ofRegistry].compactMap({ $0 }) { Glibc.close(listener.descriptor) }
+    }
+
+    private static func open(
+        _ listener: Listener, _ backlog: Int32, property: String, mayMove: Bool, _ logger: Logger
+    ) throws(SettingsProblem) -> OpenListener {
+        do throws(SettingsProblem) {
+            return try OpenListener.open(listener, backlog: backlog, property: property)
+        } catch {
+            guard mayMove, listener.port != 0 else { throw error }
+            guard let moved = try? OpenListener.open(listener.at(0), backlog: backlog) else { throw error }
+            logger.notice(
+                "A port is unavailable; listening on a free port instead.",
+                metadata: ["port": "\(listener.port)", "property": "\(property)", "reason": "\(error.message)"])
+            return moved
+        }
+    }
+}
+
+extension Listener {
+    fileprivate func at(_ port: UInt16) -> Listener { Listener(name: name, host: host, port: port) }
+}

@@ -1,0 +1,111 @@
+package import BrokerRuntime
+import Glibc
+import Host
+import Metadata
+import ObjectStores
+import Platform
+import Ports
+package import Quorum
+package import RemoteLog
+import Synchronization
+import Vocabulary
+
+/// Runs `QuorumRecovery` on a stopped broker. The first log directory stays locked while this value lives, so
+/// the broker cannot start between the plan and its application.
+package struct OfflineRecovery {
+    private let disk: PosixDisk
+    private let recovery: QuorumRecovery
+    /// Old voters that accept connections. They are too few to form a quorum without this broker.
+    package let reachableVoters: [QuorumVoter]
+
+    package let catchUp: BucketCatchUp
+
+    /// Reads the metadata log and the bucket, and probes the old voters. Changes no data.
+    package init(_ settings: BrokerSettings, survivors: [Int32] = [], ignoresBucket: Bool = false)
+        throws(StartError)
+    {
+        var settings = settings
+        do throws(SettingsProblems) {
+            settings = try settings.resolvingMetadataDirectory()
+            try Node.checkDirectories(settings)
+        } catch {
+            throw StartError(error.description)
+        }
+        var config = settings.broker
+        if let endpoint = config.quorum.endpoint, endpoint.host.isEmpty {
+            config.quorum.endpoint = .init(
+                listener: endpoint.listener, host: Node.hostName(), port: endpoint.port)
+        }
+        disk = try Self.lock(settings.logDirs[0])
+        recovery = try QuorumRecovery(
+            config: config, disk: disk, survivors: survivors.map { BrokerID($0) },
+            now: SystemClock.timestamp())
+        reachableVoters = try Self.requireLostMajority(recovery.plan)
+        catchUp = try Self.catchUp(recovery.image, with: ignoresBucket ? nil : settings.objectStore)
+    }
+
+    private static func catchUp(_ image: ClusterImage, with settings: StoreSettings?) throws(StartError)
+        -> BucketCatchUp
+    {
+        guard let settings, image.metadataVersion >= .tieredStorage else { return BucketCatchUp() }
+        let store = PooledObjectStore(settings)
+        defer { store.stop() }
+        do {
+            return try BucketCatchUp(image) { operation throws(ObjectError) in
+                try store.run(ObjectRequest(operation))
+            }
+        } catch {
+            throw StartError(
+                "Cannot read the newest restore point (\(error)). Without it, the remote records of tiered topics may become unreadable. "
+                    + "Give this command the broker's access to the bucket, or add --ignore-bucket if that is lost."
+            )
+        }
+    }
+
+    package var plan: QuorumRecovery.Plan { recovery.plan }
+
+    /// Probes the old voters again, since they may have returned while the operator read the plan.
+    package func apply() throws(StartError) {
+        _ = try Self.requireLostMajority(plan)
+        var generator = SystemRandomNumberGenerator()
+        try recovery.apply(adding: catchUp.records, using: &generator)
+    }
+
+    private static func lock(_ path: String) throws(StartError) -> PosixDisk {
+        // Opening a disk would create the directory and a lock file in it.
+        guard access("\(path)/meta.properties", R_OK) == 0 else {
+            let reason = String(cString: strerror(errno))
+            throw StartError(
+                "\(path) is not a formatted log directory (meta.properties: \(reason)). "
+                    + "Use the configuration file of a broker whose data survived.")
+        }
+        do throws(DiskError) {
+            return try PosixDisk(path)
+        } catch {
+            guard error.operation == "lock", [.io(EAGAIN), .io(EACCES)].contains(error.reason) else {
+                throw StartError("Cannot open \(path): \(error)")
+            }
+            throw StartError("\(path) is in use. Stop the broker, then run this command again.")
+        }
+    }
+
+    /// - Returns: the old voters that accept connections.
+    private static func requireLostMajority(_ plan: QuorumRecovery.Plan) throws(StartError) -> [QuorumVoter] {
+        let found = Mutex<[QuorumVoter]>([])
+        let probes = plan.lostVoters.map { voter in
+            HostThread("voter-probe") {
+                if EndpointProbe(host: voter.host, port: voter.port) == .accepted {
+                    found.withLock { $0.append(voter) }
+                }
+            }
+        }
+        for probe in probes { probe.join() }
+        let reachable = found.withLock { $0 }.sorted { $0.id < $1.id }
+        guard reachable.count > plan.voterCount / 2 else { return reachable }
+        let names = reachable.map { "\($0.id)@\(hostAndPort($0.host, $0.port))" }.joined(separator: ", ")
+        throw StartError(
+            "\(reachable.count) of the \(plan.voterCount) voters still accept connections (\(names)), "
+                + "so recovery could split the cluster in two. Start this broker normally. "
+                + "If those voters have lost their data, stop them and run this command again.")
+    }
+}

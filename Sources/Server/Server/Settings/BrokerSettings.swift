@@ -1,0 +1,239 @@
+import Authentication
+package import BrokerRuntime
+import CLinux
+import Glibc
+package import Host
+import Metadata
+import ObjectStores
+import Partitions
+import Platform
+import TLS
+import Vocabulary
+
+/// What a configuration file says, checked and typed: all a broker needs to start.
+package struct BrokerSettings: Sendable {
+    package var nodeID: Int32
+    package var clusterID: String?
+    /// For clients.
+    package var listeners: [Listener]
+    /// As clients are told; a port of 0 stands for the one that the listener of that name got.
+    package var advertised: [Listener]
+    /// For the quorum's other replicas: those of `listeners` that `controller.listener.names` names.
+    package var controllerListeners: [Listener]
+    /// As the other replicas are told; nil: there is none.
+    package var controllerAdvertised: Listener?
+    package var zookeeperListeners: [Listener]
+    package var logDirs: [String]
+    /// Where the journals of these lie, one for each.
+    package var journalDirs: [String]
+    /// Nil: no HTTP.
+    package var httpListener: Listener?
+    /// Shares the TLS settings of `httpListener`.
+    package var registryListener: Listener?
+    /// Nobody asked for that port: Kafka opens none.
+    package var mayMoveHTTP = false
+    package var backlog: Int32
+    package var connectionsMax: Int
+    package var connectionsPerAddressMax: Int
+    package var connectionsPerAddressOverrides: [String: Int]
+    /// Threads that open and recover logs at the start.
+    package var recoveryThreads: Int
+    package var reactor: ReactorSettings
+    /// What the loops use; endpoints follow once the listeners are open.
+    package var broker: BrokerConfig
+    /// The listeners that use TLS.
+    package var tls: [TLSListenerSettings]
+    package var saslServices: SASLServices
+    var objectStore: StoreSettings?
+    /// Logged at the start.
+    package var warnings: [LogLine] = []
+    /// Set by the operator, accepted, and without effect yet.
+    package var withoutEffect: [String]
+    /// What the operator has set. `broker.properties` also has the defaults that depend on the machine.
+    let configured: [String: String]
+    /// Empty unless the settings come from `init(checking:)`.
+    private(set) var problems: [SettingsProblem] = []
+
+    /// - Throws: every problem there is, with its place.
+    package init(_ properties: Properties) throws(SettingsProblems) {
+        self.init(checking: properties)
+        if !problems.isEmpty { throw SettingsProblems(problems: problems) }
+    }
+
+    /// Reads as much as it can. A broker must not start with settings that have `problems`.
+    init(checking properties: Properties) {
+        let properties = properties.resolved
+        var reader = SettingsReader(properties)
+        reader.checkAll()
+        nodeID = reader.nodeID()
+        clusterID = reader.text("cluster.id")
+        let all = reader.listeners("listeners") ?? []
+        let told = reader.listeners("advertised.listeners") ?? all
+        let forReplicas = reader.list("controller.listener.names").map { $0.uppercased() }
+        let isBroker = reader.list("process.roles").contains("broker")
+        // A controller-only node serves no clients, and ignores their listeners.
+        listeners = all.filter { isBroker && !forReplicas.contains($0.name) }
+        advertised = told.filter { isBroker && !forReplicas.contains($0.name) }
+        controllerListeners = all.filter { forReplicas.contains($0.name) }
+        controllerAdvertised = Self.first(forReplicas, of: told) ?? Self.first(forReplicas, of: all).map(Self.withoutWildcard)
+        zookeeperListeners = reader.addresses(
+            "zookeeper.listeners", listener: ZooKeeperSettings.listenerName, like: "127.0.0.1:2181")
+        let dirs = reader.list("log.dirs")
+        logDirs = dirs.isEmpty ? reader.list("log.dir") : dirs
+        let journals = reader.list("log.journal.dirs")
+        journalDirs = journals.isEmpty ? logDirs : journals.count == 1 ? logDirs.map { _ in journals[0] } : journals
+        httpListener = reader.address("http.listener")
+        mayMoveHTTP = properties["http.listener"] == nil
+        registryListener = reader.address(SchemaConfig.listener)
+        backlog = Int32(clamping: reader.int("socket.listen.backlog.size"))
+        connectionsMax = reader.int("max.connections")
+        connectionsPerAddressMax = reader.int("max.connections.per.ip")
+        connectionsPerAddressOverrides = reader.counts("max.connections.per.ip.overrides")
+
+        recoveryThreads = max(
+            Self.cores, min(64, reader.int("num.recovery.threads.per.data.dir") * logDirs.count))
+
+        var reactor = ReactorSettings()
+        let threads = reader.int("num.network.threads")
+        reactor.dataLoops = min(LoopID.countMax, threads > 0 ? threads : Self.cores)
+        let idleMs = reader.int("connections.max.idle.ms")
+        reactor.idleNanoseconds =
+            Int64(idleMs < 0 || idleMs > Self.yearMs ? Self.yearMs : max(1, idleMs)) * 1_000_000
+        reactor.sendBufferBytes = Int32(clamping: reader.int("socket.send.buffer.bytes"))
+        reactor.receiveBufferBytes = Int32(clamping: reader.int("socket.receive.buffer.bytes"))
+        let memory = reader.int("queued.max.request.bytes")
+        reactor.requestMemoryBytes = memory > 0 ? memory : .max
+        reactor.authenticationTimeoutMs = Int64(reader.int("connection.authentication.timeout.ms"))
+        self.reactor = reactor
+
+        var broker = BrokerConfig()
+        broker.nodeID = BrokerID(nodeID)
+        broker.rack = reader.text("broker.rack")
+        broker.dataLoops = reactor.dataLoops
+        broker.socketRequestMaxBytes = reader.int("socket.request.max.bytes")
+        broker.fetchMaxBytes = reader.int("fetch.max.bytes")
+        broker.fetchSessionSlots = reader.int("max.incremental.fetch.session.cache.slots")
+        broker.autoCreateTopics = reader.isOn("auto.create.topics.enable")
+        broker.initialTopics = properties.initialTopics
+        broker.requestPartitionsMax = reader.int("max.request.partition.size.limit")
+        broker.requestForwarding = RequestForwarding(rawValue: reader.text("request.forwarding") ?? "") ?? .auto
+        // A node that is not a voter dials this listener without opening it.
+        let controllerListener = Self.first(forReplicas, of: all)?.name ?? forReplicas.first
+        let protocols = ListenerProtocols(clients: listeners, controllers: controllerListeners, dialed: controllerListener, &reader)
+        broker.interBrokerListener = protocols.interBrokerListener
+        let security = SecurityReader(properties)
+        var sasl = SASLSettingsReader(properties)
+        let dialed = [
+            protocols.interBrokerListener.map { ($0, "sasl.mechanism.inter.broker.protocol") },
+            controllerListener.map { ($0, "sasl.mechanism.controller.protocol") },
+        ]
+        broker.security = security.read(protocols, dialed: dialed.compactMap { $0 }, &sasl, &reader)
+        broker.security.controllerListener = controllerListener ?? ""
+        saslServices = sasl.finish(reader: &reader)
+        let superUsers = security.superUsers(&reader)
+        broker.authorizer = security.authorizer(superUsers: superUsers, &reader)
+        let listening = (all + zookeeperListeners + [httpListener ?? registryListener].compactMap { $0 }).map(\.name) + [controllerListener].compactMap { $0 }
+        let tls = TLSListenerSettings.all(properties, listening: listening, protocols: protocols, reader: &reader)
+        self.tls = tls
+        broker.quotas = Self.quotas(reader)
+        broker.diskMinFreeBytes = Int64(reader.int("log.dir.min.free.bytes"))
+        broker.diskThrottleFreeBytes = Int64(reader.int("log.dir.throttle.free.bytes"))
+        broker.journalBytesMax = Int64(reader.int("log.journal.max.bytes"))
+        broker.tailBytesMax = min(reader.int("log.tail.max.bytes"), Int(HostResources.current.memoryBytes / 16))
+        broker.tailWriteIntervalMs = Int64(reader.int("log.tail.write.interval.ms"))
+        broker.quorum = reader.quorum(of: broker.nodeID, listensAt: controllerAdvertised)
+        broker.zookeeper = reader.zookeeper()
+        for property in properties.properties { broker.properties[property.name] = property.value }
+        self.broker = broker
+        configured = broker.properties
+        let limited = (listeners + controllerListeners).map(\.name)
+        withoutEffect = properties.properties.map(\.name).filter {
+            guard let definition = ConfigCatalogue.broker[$0] else { return false }
+            guard definition.effect != .later else { return true }
+            guard let (listener, property) = TLSListenerSettings.split($0) else { return $0.hasPrefix("ssl.") && tls.isEmpty }
+            if property.hasPrefix("ssl.") { return !tls.contains { $0.name.lowercased() == listener } }
+            if property.hasPrefix("max.connection") { return IgnoredConfigs(listeners: limited).ignoresDynamicValue(of: $0) }
+            let isApplied = ["sasl.", "allow.plaintext", "connections.max.reauth.ms", "principal."].contains { property.hasPrefix($0) }
+            return !isApplied || !listening.contains { $0.lowercased() == listener }
+        }
+
+        checkListeners(&reader, advertised: told)
+        let isSecured = broker.authorizer != nil || protocols.byListener.values.contains { $0 != .plaintext }
+        withoutEffect += security.unapplied(isSecured: isSecured, hasAuthorizer: broker.authorizer != nil, &reader)
+        let unusedSASL = saslServices.warnings.filter { $0.1 == "properties" }.flatMap { ConfigDefinition.list($0.2) }
+        self.broker.ignoredConfigs = IgnoredConfigs(ofFile: withoutEffect + unusedSASL, listeners: limited, tlsListeners: tls.map(\.name))
+        let certified = tls.filter { $0.settings.clientAuthentication == .required }.map(\.name)
+        warnings = SecurityWarnings(self, superUsers: superUsers, certified: Set(certified)).lines
+        objectStore = reader.objectStore(warnings: &warnings)
+        if logDirs.isEmpty { reader.add("log.dirs", "no directory is set; list at least one") }
+        if Set(logDirs).count != logDirs.count { reader.add("log.dirs", "a directory is listed twice; remove the duplicate") }
+        if journalDirs.count != logDirs.count {
+            reader.add(
+                "log.journal.dirs",
+                "lists \(journalDirs.count) directories, but log.dirs lists \(logDirs.count); set one per log directory, or one for all")
+        }
+        problems = reader.problems
+        if problems.isEmpty { MemoryDefaults.apply(to: &self, memoryBytes: HostResources.current.memoryBytes) }
+    }
+
+    private static func quotas(_ reader: SettingsReader) -> QuotaSettings {
+        var quotas = QuotaSettings()
+        quotas.windowSeconds = Double(reader.int("quota.window.size.seconds"))
+        quotas.burstSeconds = quotas.windowSeconds * Double(max(1, reader.int("quota.window.num") - 1))
+        quotas.mutationBurstSeconds =
+            Double(reader.int("controller.quota.window.size.seconds")) * Double(reader.int("controller.quota.window.num"))
+        quotas.stopwatch = { SystemClock.instant().nanoseconds }
+        return quotas
+    }
+
+    /// The client listener on which other brokers connect.
+    package var interBrokerListener: String? {
+        broker.interBrokerListener ?? advertised.first { broker.security[$0.name].securityProtocol == .plaintext }?.name
+    }
+
+    private static var cores: Int { HostResources.current.cpus }
+    private static let yearMs = 366 * 24 * 3_600_000
+
+    /// The listener that the earliest of `names` names.
+    private static func first(_ names: [String], of listeners: [Listener]) -> Listener? {
+        names.lazy.compactMap { name in listeners.first { $0.name == name } }.first
+    }
+
+    /// A wildcard address can be bound but not dialed. As in Kafka, it is advertised like an empty host.
+    private static func withoutWildcard(_ listener: Listener) -> Listener {
+        listener.host == "0.0.0.0" || listener.host == "::" ? Listener(name: listener.name, host: "", port: listener.port) : listener
+    }
+
+    private func checkListeners(_ reader: inout SettingsReader, advertised told: [Listener]) {
+        let forReplicas = Set(controllerListeners.map(\.name))
+        let isBroker = reader.list("process.roles").contains("broker")
+        if isBroker, listeners.isEmpty, !controllerListeners.isEmpty {
+            reader.add("listeners", "no client listener is set; add one that is not in controller.listener.names")
+        }
+        if forReplicas.contains(ZooKeeperSettings.listenerName) {
+            reader.add(
+                "controller.listener.names",
+                "\(ZooKeeperSettings.listenerName) is reserved for zookeeper.listeners; choose another name")
+        }
+        for listener in told
+        where isBroker && !(listeners + controllerListeners).contains(where: { $0.name == listener.name }) {
+            reader.add("advertised.listeners", "\(listener.name) is not one of 'listeners'; add it there, or remove it here")
+        }
+        if let name = broker.interBrokerListener, !listeners.contains(where: { $0.name == name }) {
+            reader.add("inter.broker.listener.name", "\(name) is not a client listener; choose a non-controller name from 'listeners'")
+        }
+        for listener in told where listener.host == "0.0.0.0" || listener.host == "::" {
+            reader.add(
+                "advertised.listeners",
+                "\(forReplicas.contains(listener.name) ? "quorum members" : "clients") cannot connect to \(listener.host); set "
+                    + "advertised.listeners to an address they can reach")
+        }
+    }
+}
+
+/// All that is wrong with a configuration: one line each.
+package struct SettingsProblems: Error, Sendable, CustomStringConvertible {
+    package let problems: [SettingsProblem]
+    package init(problems: [SettingsProblem]) { self.problems = problems }
+    package var description: String { problems.map(\.description).joined(separator: "\n") }
+}

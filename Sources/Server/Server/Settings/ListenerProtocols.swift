@@ -1,0 +1,79 @@
+import Authentication
+import BrokerRuntime
+
+/// The security protocol of each listener, and the listener that brokers use between each other.
+struct ListenerProtocols {
+    private(set) var byListener: [String: SecurityProtocol] = [:]
+    /// Nil: the first plaintext listener with an address of its own.
+    private(set) var interBrokerListener: String?
+
+    /// The controller listener, if this node only connects to it.
+    private(set) var dialedOnly: String?
+
+    init(clients: [Listener], controllers: [Listener], dialed: String?, _ reader: inout SettingsReader) {
+        let map = reader.pairs("listener.security.protocol.map")
+        for (name, text) in map.sorted(by: <) where SecurityProtocol(rawValue: text) == nil {
+            let known = SecurityProtocol.allCases.map(\.rawValue).joined(separator: ", ")
+            reader.add(
+                "listener.security.protocol.map",
+                "\(name) has the unknown protocol \(text); use one of \(known)")
+        }
+        for listener in clients + controllers {
+            byListener[listener.name] = map[listener.name].flatMap(SecurityProtocol.init)
+        }
+        if let dialed, controllers.isEmpty {
+            (dialedOnly, byListener[dialed]) = (dialed, map[dialed].flatMap(SecurityProtocol.init))
+        }
+        for listener in clients where map[listener.name] == nil {
+            let hint =
+                listener.name == "CONTROLLER"
+                ? "if it is the quorum listener, add it to controller.listener.names"
+                : "add \(listener.name):PLAINTEXT"
+            reader.add(
+                "listeners", "\(listener.name) has no protocol in listener.security.protocol.map; \(hint)")
+        }
+        // As in Kafka, a controller listener is plaintext by default, unless that could be an oversight.
+        let isSecured = byListener.values.contains { $0 != .plaintext }
+        for listener in controllers where map[listener.name] == nil && isSecured {
+            reader.add(
+                "listener.security.protocol.map",
+                "other listeners are secured, but \(listener.name) has no protocol; add one, such as \(listener.name):SSL"
+            )
+        }
+        for name in [ZooKeeperSettings.listenerName, "HTTP"] where byListener[name] == nil {
+            byListener[name] = map[name].flatMap(SecurityProtocol.init)
+            if self[name].usesSASL, !clients.contains(where: { $0.name == name }) {
+                reader.add(
+                    "listener.security.protocol.map",
+                    "\(name) has its own authentication; use PLAINTEXT or SSL")
+                byListener[name] = nil
+            }
+        }
+        interBrokerListener = chooseInterBrokerListener(clients, &reader)
+    }
+
+    subscript(listener: String) -> SecurityProtocol { byListener[listener] ?? .plaintext }
+
+    private func chooseInterBrokerListener(_ clients: [Listener], _ reader: inout SettingsReader) -> String? {
+        if clients.isEmpty { return nil }
+        let property = "security.inter.broker.protocol"
+        let wanted = reader.text(property).flatMap(SecurityProtocol.init) ?? .plaintext
+        if let name = reader.text("inter.broker.listener.name")?.uppercased() {
+            if wanted != .plaintext, self[name] != wanted {
+                reader.add(
+                    property,
+                    "inter.broker.listener.name names a \(self[name].rawValue) listener; remove one of the two"
+                )
+            }
+            return name
+        }
+        if wanted == .plaintext {
+            return clients.contains { self[$0.name] == .plaintext } ? nil : clients.first?.name
+        }
+        let matching = clients.filter { self[$0.name] == wanted }
+        if matching.isEmpty {
+            reader.add(property, "no client listener uses \(wanted.rawValue); add one to 'listeners'")
+        }
+        return (matching.first { $0.name == wanted.rawValue } ?? matching.first)?.name
+    }
+}

@@ -1,0 +1,123 @@
+import Authentication
+import BrokerRuntime
+import Metadata
+import Principals
+import Vocabulary
+
+/// Reads who may connect and what they may do. A security property that cannot be applied is a problem.
+struct SecurityReader {
+    private static let standardAuthorizers: [String] = [
+        "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer",
+        "kafka.security.auth.SimpleAclAuthorizer",
+    ]
+    private static let standardPrincipalBuilder: String =
+        "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
+
+    private let properties: Properties
+
+    init(_ properties: Properties) { self.properties = properties }
+
+    /// - Parameter dialed: the listeners that this broker connects to on other brokers, each with the property
+    ///   that names the mechanism for it.
+    func read(
+        _ protocols: ListenerProtocols, dialed: [(listener: String, mechanismProperty: String)],
+        _ sasl: inout SASLSettingsReader, _ reader: inout SettingsReader
+    ) -> SecuritySettings {
+        var settings = SecuritySettings()
+        for (name, securityProtocol) in protocols.byListener.sorted(by: { $0.key < $1.key }) {
+            let isOpened = name != protocols.dialedOnly
+            settings.listeners[name] = listener(name, securityProtocol, isOpened: isOpened, &sasl, &reader)
+        }
+        for (name, property) in dialed where protocols[name].usesSASL {
+            settings.listeners[name]?.login = sasl.login(
+                mechanismProperty: property, listener: name, reader: &reader)
+        }
+        if let secret = reader.text("delegation.token.secret.key"), !secret.isEmpty {
+            settings.tokenSecret = Array(secret.utf8)
+        }
+        settings.failureDelayMs = Int64(reader.int("connection.failed.authentication.delay.ms"))
+        return settings
+    }
+
+    private func listener(
+        _ name: String, _ securityProtocol: SecurityProtocol, isOpened: Bool,
+        _ sasl: inout SASLSettingsReader,
+        _ reader: inout SettingsReader
+    ) -> ListenerSecurity {
+        var security = ListenerSecurity()
+        security.securityProtocol = securityProtocol
+        security.allowsPlaintext =
+            securityProtocol != .plaintext && reader.isOn(property("allow.plaintext", of: name))
+        guard isOpened, securityProtocol != .plaintext else { return security }
+        let rules = property("ssl.principal.mapping.rules", of: name)
+        do {
+            security.principalMapping = try PrincipalMapping(rules: reader.text(rules) ?? "DEFAULT")
+        } catch {
+            reader.add(rules, "\(error)")
+        }
+        guard securityProtocol.usesSASL else { return security }
+        let server = sasl.server(listener: name, reader: &reader)
+        security.sasl = server
+        security.saslBytesMax = max(1, reader.int(property("sasl.server.max.receive.size", of: name)))
+        for mechanism in server.mechanisms {
+            let limit = reader.int(property("connections.max.reauth.ms", of: name, mechanism: mechanism))
+            if limit > 0 { security.sessionMaxMs[mechanism] = Int64(limit) }
+        }
+        return security
+    }
+
+    /// The most specific spelling of a property that is set.
+    private func property(_ name: String, of listener: String, mechanism: SASLMechanism? = nil) -> String {
+        let prefix = "listener.name.\(listener.lowercased())."
+        let spellings = [mechanism.map { "\(prefix)\($0.rawValue.lowercased()).\(name)" }, prefix + name]
+        return spellings.compactMap { $0 }.first { properties[$0] != nil } ?? name
+    }
+
+    /// The properties that cannot take effect. A broker that uses no security feature starts in spite of them.
+    func unapplied(isSecured: Bool, hasAuthorizer: Bool, _ reader: inout SettingsReader) -> [String] {
+        var names: [String] = []
+        for property in properties.properties where !property.value.isEmpty {
+            let remedy: String
+            switch ConfigCatalogue.broker[property.name]?.name {
+            case "principal.builder.class" where property.value != Self.standardPrincipalBuilder:
+                remedy = "use ssl.principal.mapping.rules"
+            case "security.providers": remedy = "configure providers in OpenSSL"
+            case "client.quota.callback.class": remedy = "set quotas with 'needletail quota'"
+            case "super.users", "allow.everyone.if.no.acl.found":
+                if !hasAuthorizer { names.append(property.name) }
+                continue
+            default: continue
+            }
+            names.append(property.name)
+            if isSecured { reader.add(property.name, "Java classes cannot be loaded; \(remedy) instead") }
+        }
+        return names
+    }
+
+    func superUsers(_ reader: inout SettingsReader) -> Set<Principal> {
+        if (reader.text("authorizer.class.name") ?? "").isEmpty { return [] }
+        let names = (reader.text("super.users") ?? "").exact.split(separator: ";").map(
+            ConfigDefinition.trimmed)
+        // A subject can contain commas, but not this.
+        for name in names
+        where !name.isEmpty
+            && (name.exact.split(separator: ":", maxSplits: 1).count != 2 || name.contains(",User:"))
+        {
+            reader.add(
+                "super.users", "'\(name)' is not a principal; write User:NAME, separated by semicolons")
+        }
+        return Set(names.filter { !$0.isEmpty }.map { Principal($0) })
+    }
+
+    func authorizer(superUsers: Set<Principal>, _ reader: inout SettingsReader) -> (any Authorizer)? {
+        let name = reader.text("authorizer.class.name") ?? ""
+        if name.isEmpty { return nil }
+        if !Self.standardAuthorizers.contains(name) {
+            reader.add(
+                "authorizer.class.name",
+                "Java classes cannot be loaded; for Kafka's ACLs, use \(Self.standardAuthorizers[0])")
+        }
+        return StandardAuthorizer(
+            superUsers: superUsers, allowsIfNoACL: reader.isOn("allow.everyone.if.no.acl.found"))
+    }
+}

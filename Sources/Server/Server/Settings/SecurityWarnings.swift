@@ -1,0 +1,62 @@
+import Authentication
+import BrokerRuntime
+import Vocabulary
+
+/// Valid settings that leave a broker more open than its operator may think.
+struct SecurityWarnings {
+    private(set) var lines: [LogLine] = []
+
+    /// - Parameter certified: the listeners that require a client certificate.
+    init(_ settings: BrokerSettings, superUsers: Set<Principal>, certified: Set<String>) {
+        let security = settings.broker.security
+        let kafka = settings.listeners + settings.controllerListeners
+        let all =
+            kafka + settings.zookeeperListeners
+            + [settings.httpListener, settings.registryListener].compactMap { $0 }
+        func authenticates(_ listener: Listener) -> Bool {
+            let listenerSecurity = security[listener.name]
+            return !listenerSecurity.allowsPlaintext
+                && (listenerSecurity.securityProtocol.usesSASL || certified.contains(listener.name))
+        }
+
+        add(
+            "Listeners beyond loopback are not encrypted; see docs/security.md.",
+            all.filter { !Self.isLoopback($0.host) && !security[$0.name].securityProtocol.usesTLS })
+        add(
+            "Listeners still accept plaintext; remove allow.plaintext when all peers are secured.",
+            all.filter { security[$0.name].allowsPlaintext })
+        if settings.broker.authorizer != nil {
+            add(
+                "This broker's own user is not in super.users; without CLUSTER_ACTION, replication fails.",
+                kafka.filter { listener in
+                    guard let user = security[listener.name].login?.user, !user.isEmpty else { return false }
+                    return !superUsers.contains(Principal("User:\(user)"))
+                })
+        }
+        if settings.broker.authorizer == nil {
+            add(
+                "Clients authenticate, but each has every permission; set authorizer.class.name to enforce ACLs.",
+                settings.listeners.filter(authenticates))
+        } else if superUsers.contains(.anonymous) {
+            add(
+                "User:ANONYMOUS is a super user, so anyone who reaches these listeners has every permission.",
+                kafka.filter { !authenticates($0) })
+        } else if !settings.broker.quorum.isAlone {
+            add(
+                "Brokers do not authenticate on the controller listener, so ACLs may refuse them; give it SASL, or SSL with ssl.client.auth=required.",
+                settings.controllerListeners.filter { !authenticates($0) })
+        }
+    }
+
+    private mutating func add(_ message: String, _ listeners: [Listener]) {
+        if listeners.isEmpty { return }
+        lines.append(
+            LogLine(.warning, message, [("listeners", listeners.map(\.description).joined(separator: ","))]))
+    }
+
+    private static func isLoopback(_ host: String) -> Bool {
+        let parts = host.exact.split(separator: ".")
+        return host == "localhost" || host == "::1"
+            || parts.count == 4 && parts[0] == "127" && parts.allSatisfy { UInt8($0) != nil }
+    }
+}

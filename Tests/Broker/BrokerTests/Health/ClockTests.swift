@@ -1,0 +1,94 @@
+import BrokerRuntime
+import Testing
+import Vocabulary
+
+@testable import Quorum
+
+private let day: Int64 = 86_400_000
+private let trueOffset: Int64 = 1_800_000_000_000
+
+/// One node's clock. All arguments and results are errors against the true time.
+private final class NodeClock {
+    private var comparison = ClockComparison(toleranceMs: 2000, holdMs: 60_000)
+    private let clock = ClusterClock(toleranceMs: 2000)
+    private var now: Int64 = 0
+
+    func run(
+        seconds: Int64 = 2, own: Int64, peers: [Int64], isAgreed: Bool = false, expectsPeers: Bool = true
+    ) {
+        for _ in 0..<2 * seconds {
+            now += 500
+            for (index, error) in peers.enumerated() {
+                comparison.add(
+                    Timestamp(milliseconds: trueOffset + now + error), of: BrokerID(Int32(index)),
+                    isAgreed: isAgreed,
+                    sentAt: .ms(now), at: .ms(now))
+            }
+            clock.publish(
+                comparison.estimate(local: trueOffset + own, expectsPeers: expectsPeers, at: .ms(now)))
+        }
+    }
+
+    /// The errors of `expiryTime` and of `timestamp`.
+    func read(own: Int64) -> [Int64] {
+        let moment = clock.corrected(
+            Moment(instant: .ms(now), timestamp: Timestamp(milliseconds: trueOffset + now + own)))
+        return [moment.expiryTime, moment.timestamp].map { $0.milliseconds - trueOffset - now }
+    }
+}
+
+struct ClockTests {
+    private let node = NodeClock()
+
+    @Test(arguments: [30 * day, -30 * day, 2001])
+    func `a jump has no effect, before or after the next comparison, or once the node is cut off`(
+        error: Int64
+    ) {
+        node.run(own: 0, peers: [0, 0])
+        #expect(node.read(own: error) == [0, 0])
+        node.run(own: error, peers: [0, 0])
+        #expect(node.read(own: error) == [0, 0])
+        node.run(seconds: 120, own: error, peers: [])
+        #expect(node.read(own: error) == [0, 0])
+    }
+
+    @Test func `a node that starts with a wrong clock expires nothing until it has compared it`() {
+        node.run(own: day, peers: [])
+        #expect(node.read(own: day)[0] < -trueOffset)
+        node.run(own: day, peers: [0])
+        #expect(node.read(own: day) == [0, day])
+        node.run(own: day, peers: [0, 0])
+        #expect(node.read(own: day) == [0, 0])
+    }
+
+    @Test func `an observer adopts the time that its sole voter has agreed on with others`() {
+        node.run(own: day, peers: [0], isAgreed: true)
+        #expect(node.read(own: day) == [0, 0])
+    }
+
+    @Test func `one wrong peer is ignored, and a jump of all clocks is followed`() {
+        node.run(own: 300, peers: [day, 0])
+        #expect(node.read(own: 300) == [300, 300])
+        node.run(own: day, peers: [day, day])
+        #expect(node.read(own: day) == [day, day])
+    }
+
+    @Test(arguments: [(day, 0), (0, day)] as [(Int64, Int64)])
+    func `of two clocks, the one that did not jump is right`(own: Int64, peer: Int64) {
+        node.run(own: 0, peers: [0])
+        node.run(seconds: 120, own: own, peers: [peer])
+        #expect(node.read(own: own) == [0, 0])
+    }
+
+    @Test(arguments: [day, -day])
+    func `a sole broker expires by the earlier time and stamps by the later, until the hold ends`(
+        error: Int64
+    ) {
+        node.run(own: 0, peers: [], expectsPeers: false)
+        #expect(node.read(own: error) == [0, error].sorted())
+        node.run(seconds: 59, own: error, peers: [], expectsPeers: false)
+        #expect(node.read(own: error) == [0, error].sorted())
+        node.run(own: error, peers: [], expectsPeers: false)
+        #expect(node.read(own: error) == [error, error])
+    }
+}
