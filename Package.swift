@@ -66,6 +66,12 @@ struct Module {
 }
 
 let modules: [Module] = [
+    Module("Features/Health/LinkMonitoring", optimize: .cold),
+    Module("Broker/Replicas", optimize: .size),
+    Module("Broker/BrokerCore"),
+    Module("Broker/LogMaintenance", optimize: .size),
+    Module("Features/Tiering/RemoteReads", optimize: .size),
+    Module("Features/Tiering/Tiering", optimize: .cold),
     Module("Base/CChecksums", kind: .c),
     Module("Base/CCommit", kind: .c),
     Module("Base/CCrypto", kind: .system(pkgConfig: "libcrypto", apt: "libssl-dev")),

@@ -23,7 +23,7 @@ MIB = 1 << 20
 RESIDENT_MAX = 450 * MIB
 # Of somebody who only wants to work, on two cores that the broker shares with this process, which does all the harm.
 DELAY_MAX = 1.0
-GOLDEN = Path(__file__).resolve().parents[1] / "GoldenTests" / "Golden" / "messages.jsonl"
+GOLDEN = Path(__file__).resolve().parents[1] / "Protocol/GoldenTests" / "Golden" / "messages.jsonl"
 
 
 @pytest.fixture(scope="module")

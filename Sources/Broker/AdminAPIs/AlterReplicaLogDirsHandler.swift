@@ -4,7 +4,7 @@ package import Messages
 import Metadata
 import Partitions
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// AlterReplicaLogDirs (34): moves replicas between a broker's log directories. Source: KIP-113.

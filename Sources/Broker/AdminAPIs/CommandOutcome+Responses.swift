@@ -1,5 +1,5 @@
 import Metadata
-import Upkeep
+import Replicas
 import Vocabulary
 
 extension MetadataError {

@@ -6,7 +6,7 @@ import Partitions
 import Ports
 import Requests
 import Telemetry
-import Upkeep
+import Replicas
 import Vocabulary
 
 /// The resources of one AlterConfigs or IncrementalAlterConfigs request: those that go to the controller, and

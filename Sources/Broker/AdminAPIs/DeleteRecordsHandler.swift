@@ -2,7 +2,7 @@ package import BrokerRuntime
 package import Messages
 import Partitions
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// DeleteRecords (21): advances log start offsets. Source: KIP-107.

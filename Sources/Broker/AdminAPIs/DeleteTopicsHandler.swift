@@ -2,7 +2,7 @@ package import BrokerRuntime
 package import Messages
 import Metadata
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// DeleteTopics (20), by name or, from version 6, by id. Source: KIP-4, KIP-516.

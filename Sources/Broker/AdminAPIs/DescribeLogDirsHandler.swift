@@ -1,7 +1,7 @@
 package import BrokerRuntime
 package import Messages
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// DescribeLogDirs (35): the replicas in each log directory, and their sizes. Source: KIP-113, KIP-827.

@@ -2,7 +2,7 @@ package import BrokerRuntime
 package import Messages
 import Metadata
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// IncrementalAlterConfigs (44): changes only the named values. Source: KIP-339.

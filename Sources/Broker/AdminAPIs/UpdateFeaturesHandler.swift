@@ -2,7 +2,7 @@ package import BrokerRuntime
 package import Messages
 import Metadata
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// UpdateFeatures (57): finalizes feature levels. Source: KIP-584, KIP-1022 (one result for all, from version 2).

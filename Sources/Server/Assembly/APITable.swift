@@ -11,7 +11,7 @@ import SchemaAPIs
 import SecurityAPIs
 import ShareAPIs
 import TransactionAPIs
-import Upkeep
+import Replicas
 
 /// The APIs that a broker serves. To add one, write its handler and add one line here.
 package enum APITable {

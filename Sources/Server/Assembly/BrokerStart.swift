@@ -6,7 +6,7 @@ import Partitions
 package import Ports
 import Quorum
 import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// A broker's start: its log directories are opened and known, then its loops are made, each on its own thread.

@@ -1,7 +1,7 @@
 package import Assembly
 package import BrokerRuntime
 package import Partitions
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// A loop of a broker as the host sees it: the host's `LoopLogic`, in the same words.

@@ -4,7 +4,7 @@ import Testing
 /// Fails when a file or function in `docs/architecture.md` is renamed or moved.
 struct MapTests {
     private static let root = URL(filePath: #filePath).deletingLastPathComponent()
-        .appending(path: "../..").standardized
+        .appending(path: "../../..").standardized
 
     private func read(_ path: Substring) throws -> String {
         try String(contentsOf: Self.root.appending(path: path), encoding: .utf8)

@@ -3,7 +3,7 @@ import Metadata
 import Testing
 
 struct ConfigurationPageTests {
-    private let root = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
+    private let root = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath().deletingLastPathComponent()
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
 
     @Test func `the generated sections are current`() throws {

@@ -23,7 +23,7 @@ struct SettingsTests {
 
     /// A file of `config/`.
     static func example(_ name: String) -> String {
-        let root = #filePath.split(separator: "/", omittingEmptySubsequences: false).dropLast(3).joined(
+        let root = #filePath.split(separator: "/", omittingEmptySubsequences: false).dropLast(4).joined(
             separator: "/")
         var bytes: [UInt8] = []
         guard let file = fopen("\(root)/config/\(name)", "r") else { return "" }

@@ -5,7 +5,7 @@ import Testing
 /// The committed sources are what the committed schemas make.
 struct StalenessTests {
     private static let messages = URL(fileURLWithPath: #filePath)
-        .deletingLastPathComponent().appendingPathComponent("../../Sources/Protocol/Messages").standardized
+        .deletingLastPathComponent().appendingPathComponent("../../../Sources/Protocol/Messages").standardized
 
     private static func names(in folder: URL, ending: String) throws -> [String] {
         try FileManager.default.contentsOfDirectory(atPath: folder.path).filter { $0.hasSuffix(ending) }

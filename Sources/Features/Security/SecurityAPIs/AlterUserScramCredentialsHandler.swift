@@ -3,7 +3,7 @@ package import BrokerRuntime
 package import Messages
 import Metadata
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// AlterUserScramCredentials (51). The salted password, which is enough to log in, never leaves this handler: the

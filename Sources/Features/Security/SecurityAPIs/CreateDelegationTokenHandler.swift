@@ -3,7 +3,7 @@ import Cryptography
 package import Messages
 import Metadata
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// CreateDelegationToken (38). Source: KIP-48, KIP-373 (tokens for other users).

@@ -2,7 +2,7 @@ package import BrokerRuntime
 package import Messages
 import Metadata
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// DeleteAcls (31). The controller applies the filters, so they also match ACLs that this broker has not seen yet.

@@ -2,7 +2,7 @@ package import BrokerRuntime
 package import Messages
 import Metadata
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// DescribeDelegationToken (41). The response holds each token's HMAC, so seeing a token is as good as owning it.

@@ -2,7 +2,7 @@ package import BrokerRuntime
 package import Messages
 import Metadata
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// DescribeUserScramCredentials (50): mechanisms and iteration counts, never salts or keys. Source: KIP-554.

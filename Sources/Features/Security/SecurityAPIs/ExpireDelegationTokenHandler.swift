@@ -2,7 +2,7 @@ package import BrokerRuntime
 package import Messages
 import Metadata
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// ExpireDelegationToken (40): sets a token's expiry time, or with a negative period deletes it. Source: KIP-48.

@@ -2,7 +2,7 @@ package import BrokerRuntime
 package import Messages
 import Metadata
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// RenewDelegationToken (39): extends a token, at most to its maximum lifetime. Source: KIP-48.

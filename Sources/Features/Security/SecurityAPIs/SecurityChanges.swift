@@ -1,6 +1,6 @@
 import BrokerRuntime
 import Metadata
-import Upkeep
+import Replicas
 import Vocabulary
 
 extension MetadataError {

@@ -2,7 +2,7 @@ import Authentication
 import BrokerRuntime
 import Metadata
 import Requests
-import Upkeep
+import Replicas
 import Vocabulary
 
 /// What the four delegation token APIs share (KIP-48). Their responses have no error message, so a failure that the

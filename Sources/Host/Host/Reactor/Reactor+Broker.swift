@@ -2,7 +2,7 @@ package import Assembly
 package import BrokerRuntime
 import Platform
 import Synchronization
-import Upkeep
+import Replicas
 import Vocabulary
 
 extension ControlLoop: ControlLogic {}

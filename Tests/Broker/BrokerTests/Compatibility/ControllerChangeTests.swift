@@ -7,7 +7,7 @@ import Vocabulary
 @testable import Assembly
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 /// Admin requests whose command finds no controller.
 struct ControllerChangeTests {

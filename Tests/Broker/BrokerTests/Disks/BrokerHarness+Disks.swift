@@ -9,7 +9,7 @@ import Vocabulary
 
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 extension BrokerHarness {
     /// Topic t is alone on the second of two disks, and topic other is on the first.

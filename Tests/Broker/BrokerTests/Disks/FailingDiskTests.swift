@@ -8,7 +8,7 @@ import Vocabulary
 
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 struct FailingDiskTests {
     private static let segment = "t-0/00000000000000000000.log"

@@ -8,7 +8,7 @@ import Vocabulary
 
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 /// `LoopGuard` also fails these and all other tests if a loop touches a disk.
 struct FrozenDiskTests {

@@ -8,7 +8,7 @@ import Vocabulary
 
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 struct FullDiskTests {
     private static func smallLimits(_ config: inout BrokerConfig) {

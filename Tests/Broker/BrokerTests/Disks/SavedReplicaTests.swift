@@ -8,7 +8,7 @@ import Vocabulary
 
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 /// Partition t-0 has five records of epoch 0, and stands for the new copy. The saved directory is past its retention.
 struct SavedReplicaTests {

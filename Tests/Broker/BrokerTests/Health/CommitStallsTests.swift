@@ -3,7 +3,7 @@ import Testing
 import Vocabulary
 
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 struct CommitStallsTests {
     /// Samples every 100 ms while each log grows by one record per millisecond.

@@ -4,7 +4,7 @@ import Ports
 import Testing
 import Vocabulary
 
-@testable import Upkeep
+@testable import Replicas
 
 struct CleanerScheduleTests {
     /// The seconds at which a log that always fails is tried.

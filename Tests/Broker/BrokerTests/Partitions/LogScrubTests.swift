@@ -8,7 +8,7 @@ import Vocabulary
 
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 struct LogScrubTests {
     let disk = SimulatedDisk()

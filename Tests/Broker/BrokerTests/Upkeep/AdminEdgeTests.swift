@@ -6,7 +6,7 @@ import Wire
 
 @testable import Assembly
 @testable import BrokerRuntime
-@testable import Upkeep
+@testable import Replicas
 
 /// Administration at its edges, as Kafka's broker answers it.
 struct AdminEdgeTests {

@@ -9,7 +9,7 @@ import Vocabulary
 @testable import BrokerRuntime
 @testable import Partitions
 @testable import Quorum
-@testable import Upkeep
+@testable import Replicas
 
 /// What a full disk kept from coming up comes up by itself once there is room.
 struct AwaitingSpaceTests {

@@ -12,7 +12,7 @@ import Wire
 @testable import Assembly
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 /// A whole broker, quorum loop, control loop and one data loop, over in-memory disks and a clock that stands still until told.
 final class BrokerHarness {

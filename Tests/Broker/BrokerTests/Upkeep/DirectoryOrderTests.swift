@@ -10,7 +10,7 @@ import Vocabulary
 @testable import Assembly
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 /// What the reconciler has done in the log directories takes as long as a disk likes, and the control loop goes on.
 struct DirectoryOrderTests {

@@ -9,7 +9,7 @@ import Vocabulary
 @testable import Assembly
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 /// What a broker tells the controller of its disks and of what lies there.
 struct DiskReportTests {

@@ -6,7 +6,7 @@ import Vocabulary
 
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 /// The second disk hangs while it renames the directory of the deleted topic `old`.
 struct HungDiskTests {

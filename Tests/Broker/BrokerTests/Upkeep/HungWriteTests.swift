@@ -9,7 +9,7 @@ import Vocabulary
 @testable import Assembly
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 /// The control loop keeps working while a write to one partition hangs.
 struct HungWriteTests {

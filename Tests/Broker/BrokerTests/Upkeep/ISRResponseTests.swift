@@ -10,7 +10,7 @@ import Vocabulary
 @testable import Assembly
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 /// Broker 1 leads; the test plays followers 2 and 3 and the controller.
 struct ISRResponseTests {

@@ -9,7 +9,7 @@ import Vocabulary
 @testable import Assembly
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 /// The upkeep costs what changes, however many partitions there are.
 struct IdleLogTests {

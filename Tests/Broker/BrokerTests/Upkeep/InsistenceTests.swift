@@ -4,7 +4,7 @@ import Vocabulary
 
 @testable import Assembly
 @testable import BrokerRuntime
-@testable import Upkeep
+@testable import Replicas
 
 /// What the controller must know of a broker is said until it was decided on.
 struct InsistenceTests {

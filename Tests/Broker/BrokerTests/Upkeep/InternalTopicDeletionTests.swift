@@ -5,7 +5,7 @@ import Vocabulary
 
 @testable import Assembly
 @testable import BrokerRuntime
-@testable import Upkeep
+@testable import Replicas
 
 struct InternalTopicDeletionTests {
     @Test(arguments: [TopicName.consumerOffsets, TopicName.transactionState])

@@ -10,7 +10,7 @@ import Vocabulary
 @testable import Assembly
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 @Suite struct ControlLoopLifeTests {
     @Test func `a broker starts on an empty disk and names its cluster`() throws {

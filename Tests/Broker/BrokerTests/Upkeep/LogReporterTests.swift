@@ -8,7 +8,7 @@ import Vocabulary
 @testable import Assembly
 @testable import Metadata
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 struct LogReporterTests {
     /// Broker 1 loses its log while broker 2 leads, and then the partition has no leader.

@@ -9,7 +9,7 @@ import Vocabulary
 @testable import Assembly
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 struct ManyPartitionsTests {
     @Test func `the reconciler gets each changed partition once`() {

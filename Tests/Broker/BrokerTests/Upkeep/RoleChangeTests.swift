@@ -8,7 +8,7 @@ import Vocabulary
 @testable import Assembly
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 struct RoleChangeTests {
     private let harness: BrokerHarness

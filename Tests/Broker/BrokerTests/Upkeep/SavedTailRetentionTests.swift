@@ -7,7 +7,7 @@ import Vocabulary
 
 @testable import BrokerRuntime
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 struct SavedTailRetentionTests {
     @Test func `saved tails are deleted after seven days, or when the disk is full`() throws {

@@ -9,7 +9,7 @@ import Vocabulary
 @testable import BrokerRuntime
 @testable import CommitLog
 @testable import Partitions
-@testable import Upkeep
+@testable import Replicas
 
 struct UnreadableSegmentTests {
     @Test(arguments: [false, true])

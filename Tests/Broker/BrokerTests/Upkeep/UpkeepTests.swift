@@ -11,7 +11,7 @@ import Vocabulary
 @testable import BrokerRuntime
 @testable import Partitions
 @testable import Quorum
-@testable import Upkeep
+@testable import Replicas
 
 @Suite struct ControlLoopUpkeepTests {
     @Test func `an altered configuration reaches the logs, and so does a broker default`() throws {

@@ -2,7 +2,7 @@ package import BrokerRuntime
 package import Messages
 import Metadata
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// RestoreCluster (9005): fills an empty cluster from a restore point, takes over the original's objects, or resets a lost bucket.

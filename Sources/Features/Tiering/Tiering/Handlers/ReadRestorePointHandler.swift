@@ -3,7 +3,7 @@ import CommitLog
 package import Messages
 import Metadata
 package import Requests
-package import Upkeep
+package import Replicas
 package import Vocabulary
 
 /// ReadRestorePoint (9010): returns or verifies the next batches of one partition in a restore point.
