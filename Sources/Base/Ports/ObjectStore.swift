@@ -83,3 +83,8 @@ package struct ObjectError: Error, Equatable, Sendable, CustomStringConvertible 
     /// A retry will not help.
     package var isDataLoss: Bool { reason == .notFound || reason == .corrupt }
 }
+
+extension ObjectError {
+    package static let noStore: ObjectError = ObjectError(
+        .refused, "this broker needs remote.log.storage.system.enable=true and remote.storage.url")
+}

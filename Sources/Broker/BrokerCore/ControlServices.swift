@@ -3,15 +3,14 @@ import CommitLog
 import Partitions
 import Vocabulary
 
-/// The parts of the control loop. Each depends only on those before it.
-package final class ControlServices {
+/// The parts of the control loop that features build on. Each depends only on those before it.
+package final class ControlServices: LoopService {
     package let loop: ControlEnvironment
     let topics: HostedTopics
     package let controller: ControllerClient
     let initialTopics: InitialTopics
     let lifecycle: BrokerLifecycle
     let health: HealthMonitor
-    let producerIDs: ProducerIDAllocator
     let leaderChanges: LeaderChanges
     let deferredLogs: DeferredLogs
     let disks: DiskMonitor
@@ -30,22 +29,21 @@ package final class ControlServices {
     let scrubber: LogScrubber
     let cleaner: LogCleaner
     package let deleter: RecordDeleter
-    let tiering: TieredStorage
+    package let seed: UInt64
     private(set) lazy var maintenance: LogMaintenance = LogMaintenance(
-        loop: loop, disks: disks, provisioner: provisioner, isr: isr, tiering: tiering
+        loop: loop, disks: disks, provisioner: provisioner, isr: isr
     ) {
         [unowned self] in publishMetrics()
     }
 
     @_optimize(none)
-    init(loop: ControlEnvironment, seed: UInt64, inParallel: @escaping ParallelFor) {
-        self.loop = loop
+    init(loop: ControlEnvironment, features: Features, seed: UInt64, inParallel: @escaping ParallelFor) {
+        (self.loop, self.seed) = (loop, seed)
         topics = HostedTopics(loop: loop)
         controller = ControllerClient(loop: loop, topics: topics)
         initialTopics = InitialTopics(loop: loop, controller: controller)
         lifecycle = BrokerLifecycle(loop: loop, controller: controller, initialTopics: initialTopics)
         health = HealthMonitor(loop: loop)
-        producerIDs = ProducerIDAllocator(loop: loop, controller: controller)
         leaderChanges = LeaderChanges(loop: loop)
         deferredLogs = DeferredLogs(topics: topics)
         disks = DiskMonitor(
@@ -76,13 +74,78 @@ package final class ControlServices {
             deferred: deferredLogs, mover: mover, losses: losses)
         scrubber = LogScrubber(loop: loop, disks: disks, losses: losses)
         cleaner = LogCleaner(loop: loop, topics: topics, disks: disks, mover: mover, scrubber: scrubber)
-        tiering = TieredStorage(
-            loop: loop, topics: topics, controller: controller, roles: roles, disks: disks, seed: seed)
-        deleter = RecordDeleter(loop: loop, controller: controller, disks: disks, restorePoint: tiering.cut)
+        deleter = RecordDeleter(loop: loop, controller: controller, disks: disks)
+
+        openMailboxes()
+        loop.observeMetadata(cleaner)
+        loop.registry.run(
+            controller, roles, provisioner, reconciler, self, isrMonitor, isr, losses, storage, mover,
+            deleter, loop.timers)
+        features.start(on: self)
+        // Last, so that it starts the fsyncs that the others have asked for.
+        loop.registry.run(syncer)
+    }
+
+    @_optimize(none)
+    private func openMailboxes() {
+        let mailboxes = loop.registry.mailboxes
+        mailboxes.open(QuorumNews.self, receive: MetadataApplier(self).handle)
+        mailboxes.open(SyncsDone.self) { [self] in syncer.synced($0.outcomes) }
+        mailboxes.open(PartitionProposal.self, receive: isr.add)
+        mailboxes.open(RetentionPermit.self, receive: maintenance.apply)
+        mailboxes.open(StopNotice.self) { [self] _ in lifecycle.handOverLeadership() }
+        mailboxes.open(DiskEvent.self) { [self] in
+            switch $0 {
+            case .diskFailed(let disk, let error): disks.failed(disk, error)
+            case .journalFills(let disk): syncer.freeJournalSpace(on: disk)
+            case .journalFailed(let disk, let error): syncer.journalFailed(of: disk, error)
+            case .tailFull(let entry): tails.write(entry)
+            case .tailBudgetLow: tails.writeAll()
+            }
+        }
+        mailboxes.open(ReplicaFault.self) { [self] in
+            switch $0 {
+            case .segmentUnreadable(let disk, let file): scrubber.segmentUnreadable(file, on: disk)
+            case .suspected(let partition, let offset): scrubber.suspect(partition, from: offset)
+            case .replicaCorrupt(let partition): losses.replaceCorrupt(partition)
+            case .truncationRefused(let partition, let epoch):
+                losses.truncationRefused(by: partition, epoch: epoch)
+            }
+        }
+        mailboxes.open(ControllerCall.self) { [self] in
+            switch $0 {
+            case .createTopics(let names, let callback):
+                controller.autoCreateTopics(
+                    names.filter { !initialTopics.isPending($0) && !loop.reservedTopics.contains($0) },
+                    callback)
+            case .command(let command, let callback):
+                controller.submit(command, deadline: loop.now.adding(milliseconds: 5000)) { [loop] in
+                    loop.post(callback.mail($0.result))
+                }
+            }
+        }
+    }
+
+    package var nextWake: Instant? { loop.upkeep.nextTick }
+
+    /// The periodic maintenance of disks and logs.
+    package func advance() {
+        guard loop.now >= loop.upkeep.nextTick else { return }
+        disks.tick()
+        tails.tick()
+        closedLogs.tick()
+        if loop.phase == .serving {
+            initialTopics.create()
+            scrubber.tick()
+            cleaner.startIfDue()
+        }
+        syncer.resumeJournalRounds()
+        maintenance.tick()
+        publishMetrics()
     }
 
     package var inventory: LogDirectoryInventory {
-        LogDirectoryInventory(loop: loop, topics: topics, mover: mover, fileCheck: tiering.fileCheck)
+        LogDirectoryInventory(loop: loop, topics: topics, mover: mover)
     }
 
     func publishMetrics() {

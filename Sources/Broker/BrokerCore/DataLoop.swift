@@ -1,13 +1,8 @@
 package import BrokerRuntime
-import CoordinatorRuntime
-import GroupAPIs
 package import Partitions
 import Ports
 import Replication
 import Requests
-import SchemaAPIs
-import ShareAPIs
-import TransactionAPIs
 package import Vocabulary
 
 /// One of a broker's data loops: serves connections, replicates partitions and runs coordinator shards. It only
@@ -19,11 +14,13 @@ package final class DataLoop {
     let loop: LoopEnvironment
     let services: DataServices
 
-    package init(id: LoopID, broker: Broker, now: Moment, seed: UInt64) {
-        loop = LoopEnvironment(id: id, broker: broker, now: now, seed: seed)
-        services = DataServices(loop: loop, seed: seed &+ 1)
-        services.fetcher.leadersChanged(broker.earlyCopies.take(for: id))
+    package init(id: LoopID, features: Features, now: Moment, seed: UInt64) {
+        loop = LoopEnvironment(id: id, broker: features.broker, now: now, seed: seed)
+        services = DataServices(loop: loop, features: features, seed: seed &+ 1)
+        services.fetcher.leadersChanged(loop.broker.earlyCopies.take(for: id))
     }
+
+    deinit { loop.registry.close() }
 
     // MARK: - Connections
 
@@ -97,40 +94,9 @@ package final class DataLoop {
 
     // MARK: - Messages and time
 
-    package func deliver(_ message: DataMessage, now: Moment) {
+    package func deliver(_ message: any LoopMessage, now: Moment) {
         loop.begin(at: now)
-        LoopGuard.run { handle(message) }
-    }
-
-    private func handle(_ message: DataMessage) {
-        let writer = services.writer
-        switch message {
-        case .request(let request): services.dispatcher.execute(request)
-        case .response(let response, let context): services.dispatcher.deliver(response, for: context)
-        case .worked(let work): loop.work.finished(work)
-        case .callback(let run): run()
-        case .share(let message): services.sharePartitions.receive(message)
-        case .schemas(let message): services.schemas?.receive(message)
-        case .shareOut: services.reader.resumeDeferred()
-        case .synced(let outcomes): for outcome in outcomes { writer.synced(outcome) }
-        case .journalWritten(let disk, let write): writer.journalWritten(disk, upTo: write)
-        case .journalAppended(let disk): writer.journalAppended(disk)
-        case .advanced(let partitions):
-            for partition in partitions { writer.wake(loop.id.bit, for: partition) }
-        case .grew(let partitions):
-            for partition in partitions { writer.wakeFollowers(loop.id.bit, of: partition) }
-        case .follow(let partitions): services.fetcher.leadersChanged(partitions)
-        case .fetchBatch(let partition, let offset, let broker, let callback):
-            BatchFetcher(loop: loop, peers: services.peers).fetch(
-                partition, at: offset, from: broker, callback)
-        case .producerIDs(let ids): services.transactions.producerIDsAllocated(ids)
-        case .holdCommits(let callback): services.transactions.commitHold.begin(callback)
-        case .releaseCommits(let callback): loop.post(callback.mail(services.transactions.commitHold.end()))
-        case .coordinatorsMoved:
-            services.groups.runtime.leadershipChanged()
-            services.transactions.runtime.leadershipChanged()
-            services.shareState.runtime.leadershipChanged()
-        }
+        LoopGuard.run { loop.registry.mailboxes.deliver(message) }
         finishCall()
     }
 
@@ -141,18 +107,10 @@ package final class DataLoop {
         LoopGuard.run {
             services.reader.beginTurn()
             loop.timers.fire(at: now.instant)
-            services.peers.advance()
-            services.monitor.advance()
-            services.groups.runtime.advance()
-            services.transactions.runtime.advance()
-            services.shareState.runtime.advance()
+            loop.registry.advance()
         }
         finishCall()
-        var wake = Instant.earliest(loop.timers.nextWake, services.peers.nextWake)
-        wake = Instant.earliest(wake, services.monitor.nextWake)
-        wake = Instant.earliest(wake, services.groups.runtime.nextWake)
-        wake = Instant.earliest(wake, services.transactions.runtime.nextWake)
-        wake = Instant.earliest(wake, services.shareState.runtime.nextWake)
+        let wake = Instant.earliest(loop.timers.nextWake, loop.registry.nextWake)
         return Instant.earliest(wake, loop.publishCounters())
     }
 

@@ -1,56 +1,54 @@
-import BrokerRuntime
-import ClientAPIs
-import CoordinatorRuntime
-import GroupAPIs
-import Replication
-import Requests
-import SchemaAPIs
-import ShareAPIs
-import TransactionAPIs
-
-/// The parts of one data loop. Each depends only on those before it. `APITable` gives each handler those that
-/// it needs.
-final class DataServices {
-    let loop: LoopEnvironment
-    let connections: ClientConnections
-    let peers: PeerConnections
-    let dispatcher: RequestDispatcher
+/// The parts of one data loop that features build on. Each depends only on those before it.
+package final class DataServices {
+    package let loop: LoopEnvironment
+    package let features: Features
+    package let connections: ClientConnections
+    package let peers: PeerConnections
+    package let dispatcher: RequestDispatcher
     let reader: RequestReader
-    let writer: PartitionWriter
-    let fetcher: ReplicaFetcher
-    let monitor: DataLoopMonitor
-    let verifier: TransactionVerifier
-    let groups: GroupCoordinator
-    let transactions: TransactionCoordinator
-    let shareState: ShareCoordinator
-    let shareGroups: ShareGroupAdmin
-    let sharePartitions: SharePartitions
-    let shareRequests: ShareRequests
-    let schemas: SchemaService?
-    let telemetry: TelemetrySessions
+    package let writer: PartitionWriter
+    package let fetcher: ReplicaFetcher
+    package let verifier: TransactionVerifier
 
-    @_optimize(none)
-    init(loop: LoopEnvironment, seed: UInt64) {
-        self.loop = loop
+    init(loop: LoopEnvironment, features: Features, seed: UInt64) {
+        (self.loop, self.features) = (loop, features)
         connections = ClientConnections(loop: loop)
         peers = PeerConnections(loop: loop, seed: seed)
         dispatcher = RequestDispatcher(loop: loop, connections: connections, peers: peers)
         reader = RequestReader(loop: loop, connections: connections, dispatcher: dispatcher)
         writer = PartitionWriter(loop: loop)
         fetcher = ReplicaFetcher(loop: loop, writer: writer, peers: peers)
-        monitor = DataLoopMonitor(loop: loop, connections: connections, peers: peers, writer: writer)
         verifier = TransactionVerifier(loop: loop, peers: peers, dispatcher: dispatcher)
-        groups = GroupCoordinator(loop: loop, writer: writer, peers: peers)
-        transactions = TransactionCoordinator(
-            loop: loop, writer: writer, peers: peers, dispatcher: dispatcher)
-        let stateClient = ShareStateClient(loop: loop, peers: peers, dispatcher: dispatcher)
-        shareState = ShareCoordinator(loop: loop, writer: writer, peers: peers)
-        shareGroups = ShareGroupAdmin(loop: loop, groups: groups, client: stateClient)
-        sharePartitions = SharePartitions(loop: loop, writer: writer, peers: peers, client: stateClient)
-        shareRequests = ShareRequests(
-            loop: loop, connections: connections, peers: peers, partitions: sharePartitions)
-        schemas = SchemaService(loop: loop, writer: writer, peers: peers, dispatcher: dispatcher)
-        telemetry = TelemetrySessions(loop: loop, connections: connections)
-        APITable.register(in: self)
+        openMailboxes()
+        loop.registry.run(peers)
+        features.start(on: self)
+    }
+
+    /// A part that a feature has added to the loop's registry.
+    package func part<Part>(_ type: Part.Type = Part.self) -> Part { loop.registry.part() }
+
+    private func openMailboxes() {
+        let mailboxes = loop.registry.mailboxes
+        mailboxes.open(RoutedRequest.self, receive: dispatcher.execute)
+        mailboxes.open(RoutedResponse.self) { [self] in dispatcher.deliver($0.response, for: $0.context) }
+        mailboxes.open(ResumeReading.self) { [self] _ in reader.resumeDeferred() }
+        mailboxes.open(SyncsDone.self) { [self] in for outcome in $0.outcomes { writer.synced(outcome) } }
+        mailboxes.open(LogProgress.self) { [self] in
+            switch $0 {
+            case .journalWritten(let disk, let write): writer.journalWritten(disk, upTo: write)
+            case .journalAppended(let disk): writer.journalAppended(disk)
+            case .advanced(let partitions):
+                for partition in partitions { writer.wake(loop.id.bit, for: partition) }
+            case .grew(let partitions):
+                for partition in partitions { writer.wakeFollowers(loop.id.bit, of: partition) }
+            }
+        }
+        mailboxes.open(FollowerTask.self) { [self] in
+            switch $0 {
+            case .follow(let partitions): fetcher.leadersChanged(partitions)
+            case .fetchBatch(let partition, let offset, let broker, let callback):
+                BatchFetcher(loop: loop, peers: peers).fetch(partition, at: offset, from: broker, callback)
+            }
+        }
     }
 }

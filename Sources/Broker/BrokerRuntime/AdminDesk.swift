@@ -18,7 +18,7 @@ package final class AdminDesk: Sendable {
             state.waiting[state.nextID] = done
             return state.nextID
         }
-        return .quorum(.request(.admin(id: id, wish)))
+        return .quorum(QuorumRequest.admin(id: id, wish))
     }
 
     package func ended(_ id: UInt64, _ outcome: Outcome) {

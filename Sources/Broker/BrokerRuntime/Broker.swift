@@ -13,21 +13,15 @@ package final class Broker: Sendable {
     /// The log directories, in the order of `log.dirs`. The first holds the metadata log too.
     package let disks: [BrokerDisk]
     package let topology: SharedTopology
-    package let metrics: Metrics
+    package let metrics = Metrics()
     package let rootLogger = RootLogger()
-    /// Limited per broker, and shared by the coordinator shards of all loops.
-    package let offsetMemory = CoordinatorMemory()
-    package let transactionMemory = CoordinatorMemory()
     package let quorum: QuorumShared
     package let readiness: Readiness
     package let health: NodeHealth
     package let clock: ClusterClock
     package let admin = AdminDesk()
-    package let schemaSlot = SharedSlot()
-    package let telemetrySlot: SharedSlot = SharedSlot()
     package let earlyCopies = EarlyCopies()
     package let throttles = ReplicationThrottles()
-    package var remote: RemoteStorage { metrics.remote }
     package let quotas: QuotaBuckets
     package let fetchSessionSlots: FetchSessionSlots
     package let startupSecurity: StartupSecurity = StartupSecurity()
@@ -39,7 +33,6 @@ package final class Broker: Sendable {
         self.quorum = quorum
         quotas = QuotaBuckets(config.quotas)
         fetchSessionSlots = FetchSessionSlots(limit: config.fetchSessionSlots)
-        metrics = Metrics(offsetMemory: offsetMemory)
         readiness = Readiness(of: config.nodeID, electionWaitMs: config.quorum.electionWaitMs)
         health = NodeHealth(sessionTimeoutMs: config.quorum.brokerSessionMs)
         clock = ClusterClock(toleranceMs: config.quorum.clockSkewMaxMs)

@@ -1,5 +1,4 @@
 package import Metadata
-package import RemoteLog
 package import Vocabulary
 
 /// The static configuration as the loops use it: resolved, typed, checked.
@@ -57,7 +56,6 @@ package struct BrokerConfig: Sendable {
     package var tailBytesMax: Int = 16 << 20
     /// `log.tail.write.interval.ms`.
     package var tailWriteIntervalMs: Int64 = 1000
-    package var remoteSizes: RemoteSizes = RemoteSizes()
     /// Nil: every request is allowed.
     package var authorizer: (any Authorizer)?
     package var security: SecuritySettings = SecuritySettings()

@@ -98,7 +98,7 @@ package final class RequestOrigin: Sendable {
 
 /// An authorized request on its way to the loop that executes it. The body stays encoded, so that the mailbox
 /// does not need to know its type.
-package struct RoutedRequest: Sendable {
+package struct RoutedRequest: LoopMessage {
     package let context: RequestContext
     package let body: [UInt8]
 

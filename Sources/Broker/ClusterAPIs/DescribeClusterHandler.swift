@@ -9,7 +9,9 @@ package import Vocabulary
 package final class DescribeClusterHandler: APIHandler {
     private let loop: LoopEnvironment
 
-    package init(loop: LoopEnvironment) { self.loop = loop }
+    private let features: Features
+
+    init(loop: LoopEnvironment, features: Features) { (self.loop, self.features) = (loop, features) }
 
     @_optimize(none)
     package static func accesses(of request: DescribeClusterRequest, version: Int16) -> [Access] {
@@ -52,7 +54,12 @@ package final class DescribeClusterHandler: APIHandler {
         if request.includeStatistics {
             response.statistics = .init(for: request, of: loop)
             response.unresolvedTails = .init(on: loop.broker.disks)
-            if !isController { response.tieringProblems = .init(of: loop) }
+            response.tieringProblems = (isController ? [] : features.all).flatMap { $0.problems(on: loop) }
+                .map {
+                    var problem = DescribeClusterResponse.TieringProblem()
+                    (problem.code, problem.message) = $0
+                    return problem
+                }
             let config = loop.broker.config
             response.ignoredConfigs = config.ignoredConfigs.entries(
                 in: loop.topology.image, of: config.nodeID

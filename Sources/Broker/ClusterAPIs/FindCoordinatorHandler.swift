@@ -53,7 +53,7 @@ package final class FindCoordinatorHandler: APIHandler {
         }
         loop.post(
             .control(
-                .createTopics(
+                ControllerCall.createTopics(
                     [kind.topic],
                     LoopCallback(on: loop.id) { [unowned self] _ in respond(to: request, kind, reply) })))
     }

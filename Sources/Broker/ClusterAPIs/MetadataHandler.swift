@@ -80,7 +80,7 @@ package final class MetadataHandler: AnyBrokerHandler {
             AdminChange.audit(changes, of: context, in: loop.turn)
             reply.send(describe(request, context, creationErrors: errors.merging(denied) { $1 }))
         }
-        loop.post(.control(.createTopics(missing, callback)))
+        loop.post(.control(ControllerCall.createTopics(missing, callback)))
     }
 
     /// Names the other brokers, and this one only for partitions that cannot have moved. librdkafka and the Java

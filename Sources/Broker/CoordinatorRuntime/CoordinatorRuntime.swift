@@ -12,7 +12,7 @@ package import Wire
 ///
 /// A machine applies its decisions at once. The runtime appends their records, and holds each response until
 /// the records that it depends on are committed. If they cannot be, the machine is dropped and loaded again.
-package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
+package final class CoordinatorRuntime<Machine: CoordinatorMachine>: LoopService {
     package typealias Shard = CoordinatorShard<Machine>
 
     /// Each record repeats its key.
@@ -50,6 +50,12 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         self.writer = writer
         self.delegate = delegate
         loadWaits = LoadWaits(loop: loop)
+    }
+
+    /// Registers with the loop.
+    package func start() {
+        loop.registry.run(self)
+        loop.registry.mailboxes.open(CoordinatorsMoved.self) { _ in self.leadershipChanged() }
     }
 
     // MARK: - Finding shards

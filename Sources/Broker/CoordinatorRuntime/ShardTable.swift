@@ -126,7 +126,7 @@ final class ShardTable<Machine: CoordinatorMachine> {
                         ("remedy", problem.remedy),
                     ])
             }
-            if problem.cause == .corrupt { loop.post(.control(.replicaCorrupt(shard.partition))) }
+            if problem.cause == .corrupt { loop.post(.control(ReplicaFault.replicaCorrupt(shard.partition))) }
             return unload(shard, reloadAfterMs: Self.failureRetryMs)
         }
         loadErrors[shard.index] = nil

@@ -12,24 +12,29 @@ final class LogMaintenance {
     private let disks: DiskMonitor
     private let provisioner: LogProvisioner
     private let isr: ISRProposer
-    private let tiering: TieredStorage
     private let savedTails: SavedTailMonitor
     private let savedReplicas: SavedReplicaMonitor
     private let roundEnded: () -> Void
 
     init(
         loop: ControlEnvironment, disks: DiskMonitor, provisioner: LogProvisioner, isr: ISRProposer,
-        tiering: TieredStorage,
         roundEnded: @escaping () -> Void
     ) {
         self.loop = loop
         self.disks = disks
         self.provisioner = provisioner
         self.isr = isr
-        self.tiering = tiering
         savedTails = SavedTailMonitor(loop: loop, provisioner: provisioner)
         savedReplicas = SavedReplicaMonitor(loop: loop)
         self.roundEnded = roundEnded
+    }
+
+    package func apply(_ permit: RetentionPermit) {
+        if permit.partition.tier.isTiered {
+            loop.remoteTier?.trim(permit.partition, to: permit.end)
+        } else {
+            loop.upkeep.permitRetention(in: permit.partition, upTo: permit.end)
+        }
     }
 
     func tick() {
@@ -70,7 +75,7 @@ final class LogMaintenance {
                 ])
         }
         for (partition, end) in round.awaitingUpload {
-            tiering.localRetentionBlocked(in: partition, upTo: end)
+            loop.remoteTier?.localRetentionBlocked(in: partition, upTo: end)
         }
         for partition in round.overProducerLimit {
             loop.log(
@@ -78,7 +83,7 @@ final class LogMaintenance {
                 "Too many producers; idle ones expire early, so a late retry can be stored twice. Reuse producers.",
                 partition.id.logFields)
         }
-        if !round.expiries.isEmpty { loop.post(.data(.share(RetentionCheck(round.expiries)), to: LoopID(0))) }
+        if !round.expiries.isEmpty { loop.post(Mail(RetentionCheck(round.expiries), to: LoopID(0))) }
         loop.upkeep.ended(round, now: loop.turn.now)
         for error in round.failures { disks.failed(loop.directories[round.order.directory].disk, error) }
         roundEnded()

@@ -41,7 +41,7 @@ struct BrokerLifecycle {
             features: FeatureRange.served + (isCordonedByFile(opened) ? [FeatureRange.staticCordon] : []),
             startsFenced: !config.quorum.isAlone,
             stoppedCleanly: opened.allSatisfy(\.wasClean))
-        loop.post(.quorum(.request(.join(registration))))
+        loop.post(.quorum(QuorumRequest.join(registration)))
     }
 
     private func isCordonedByFile(_ opened: [OpenedDirectory]) -> Bool {
@@ -170,7 +170,7 @@ struct BrokerLifecycle {
                 }
             }
         }
-        loop.post(.quorum(.request(.leave)))
+        loop.post(.quorum(QuorumRequest.leave))
         for (entry, (logs, isClean)) in zip(loop.directories, closed) {
             guard let directory = entry.directory, !entry.isOffline else { continue }
             do throws(DiskError) {
@@ -183,4 +183,9 @@ struct BrokerLifecycle {
             }
         }
     }
+}
+
+/// The broker stops soon, so other brokers should lead its partitions.
+package struct StopNotice: LoopMessage {
+    package init() {}
 }

@@ -1,10 +1,9 @@
 package import BrokerRuntime
 package import Metadata
 import Partitions
-import RemoteLog
 package import Vocabulary
 
-/// What all parts of the control loop share. Only `ControlLoop` and `BrokerLifecycle` change it.
+/// What all parts of the control loop share. Only `ControlLoop`, `MetadataApplier` and `BrokerLifecycle` change it.
 ///
 /// It outlives the parts, so the closures that they leave with it capture them as `unowned`.
 package final class ControlEnvironment {
@@ -22,18 +21,22 @@ package final class ControlEnvironment {
     package let nodeID: BrokerID
     package let turn: LoopTurn
     let work: BackgroundWork
-    let timers: ControlTimers = ControlTimers()
-    let remote: RemoteIO
+    let timers: ControlTimers
+    package let registry: LoopRegistry
+    package private(set) var observers: [any MetadataObserver] = []
+    package weak var remoteTier: (any RemoteTier)?
+    /// Topics that a feature creates with its own settings, so that no client may create them automatically.
+    package var reservedTopics: Set<String> = []
     let directories: LogDirectories
     /// The local replicas, and when each is due for maintenance.
     let upkeep: Upkeep
     /// The committed metadata that this broker has received.
-    package internal(set) var image: ClusterImage = ClusterImage()
+    package var image: ClusterImage = ClusterImage()
     /// The offset after the image's last record.
     var imageOffset: Offset = 0
     var brokerEpoch: Int64 = -1
     var phase: Phase = .registering
-    package internal(set) var isStopped: Bool = false
+    package var isStopped: Bool = false
     private(set) var configs: TopicConfigs
 
     init(broker: Broker, directories: [OpenedDirectory], now: Moment) {
@@ -41,7 +44,8 @@ package final class ControlEnvironment {
         nodeID = broker.config.nodeID
         turn = LoopTurn(now: now, clock: broker.clock)
         work = BackgroundWork(loop: .control, turn: turn)
-        remote = RemoteIO(loop: .control, broker: broker, turn: turn, work: work, schedule: timers.schedule)
+        timers = ControlTimers(turn: turn)
+        registry = LoopRegistry(work: work)
         self.directories = LogDirectories(directories)
         configs = TopicConfigs(
             EffectiveConfigs(image: image, broker: nodeID, staticProperties: broker.config.properties))
@@ -64,12 +68,15 @@ package final class ControlEnvironment {
             to: configs.integer(ofBroker: "follower.replication.throttled.rate", else: .max))
         throttles.logDirectories.limit(
             to: configs.integer(ofBroker: "replica.alter.log.dirs.io.max.bytes.per.second", else: .max))
-        broker.remote.copyRate.limit(to: configs.remote.copyBytesPerSecond)
-        broker.remote.fetchRate.limit(
-            to: configs.integer(ofBroker: "remote.log.manager.fetch.max.bytes.per.second", else: .max))
-        broker.remote.cache.limit(
-            to: Int(configs.integer(ofBroker: "remote.storage.cache.bytes", else: 128 << 20)))
         directories.cordon(configs.list(ofBroker: "cordoned.log.dirs"))
+        for observer in observers { observer.configChanged() }
+    }
+
+    package func observeMetadata(_ observer: any MetadataObserver) { observers.append(observer) }
+
+    package func close() {
+        registry.close()
+        observers = []
     }
 
     @inline(never)
@@ -100,7 +107,7 @@ package final class ControlEnvironment {
     /// Posts one message per data loop, because a failover wakes all partitions at once.
     func postWakeUps() {
         for index in wakeUps.keys.sorted() {
-            post(.data(.advanced(wakeUps.removeValue(forKey: index) ?? []), to: LoopID(index)))
+            post(Mail(LogProgress.advanced(wakeUps.removeValue(forKey: index) ?? []), to: LoopID(index)))
         }
     }
 }

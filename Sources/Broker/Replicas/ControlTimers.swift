@@ -1,12 +1,16 @@
 import Vocabulary
 
 /// Actions that the control loop runs later.
-final class ControlTimers {
+package final class ControlTimers: LoopService {
     private var actions: DueList<Instant, () -> Void> = DueList()
+
+    private let turn: LoopTurn
+
+    init(turn: LoopTurn) { self.turn = turn }
 
     var nextWake: Instant? { actions.next }
 
     func schedule(_ time: Instant, _ action: @escaping () -> Void) { actions.add(action, at: time) }
 
-    func fire(at now: Instant) { while let (action, _) = actions.takeNext(at: now) { action() } }
+    func advance() { while let (action, _) = actions.takeNext(at: turn.now.instant) { action() } }
 }

@@ -4,7 +4,7 @@ package import Metadata
 package import Vocabulary
 
 /// Sends commands to the controller through the quorum loop, and completes each once it has taken effect here.
-package final class ControllerClient {
+package final class ControllerClient: LoopService {
     /// For requests that create topics and have no timeout of their own.
     private static let autoCreationTimeoutMs: Int64 = 5000
 
@@ -19,7 +19,7 @@ package final class ControllerClient {
         self.topics = topics
     }
 
-    var nextDeadline: Instant? { pending.nextDeadline }
+    var nextWake: Instant? { pending.nextDeadline }
 
     /// - Parameter completion: on success, called when the topics that the command changed are reconciled.
     package func submit(
@@ -27,7 +27,7 @@ package final class ControllerClient {
     ) {
         if let failure { return completion(.refused(failure)) }
         let id = pending.begin(HeldReply(deadline: deadline, finish: completion))
-        loop.post(.quorum(.request(.command(id: id, command))))
+        loop.post(.quorum(QuorumRequest.command(id: id, command)))
     }
 
     /// For this broker's own reports. Retries while there is no controller, until the broker registers again.
@@ -93,7 +93,7 @@ package final class ControllerClient {
         for (reply, result) in pending.takeReady(running: id) { reply.end(.done(result)) }
     }
 
-    func expire() { for reply in pending.takeExpired(at: loop.now) { reply.end(.timedOut) } }
+    func advance() { for reply in pending.takeExpired(at: loop.now) { reply.end(.timedOut) } }
 
     func failAll(_ error: MetadataError) {
         failure = error

@@ -12,12 +12,12 @@ final class TopicConfigs: Sendable {
     private let producerIDExpirationMs: Int64
     /// What a topic has that says nothing itself; most do not.
     private let plain: TopicConfig
-    let remote: RemoteSettings
+    private let hasRemoteStorage: Bool
 
     init(_ configs: EffectiveConfigs) {
         self.configs = configs
         defaults = configs.topicDefaults()
-        remote = RemoteSettings(configs)
+        hasRemoteStorage = configs.hasRemoteStorage
         producerIDExpirationMs = Self.integer(configs, "producer.id.expiration.ms", else: 86_400_000)
         plain = TopicConfig(defaults, producerIDExpirationMs: producerIDExpirationMs)
     }
@@ -43,7 +43,7 @@ final class TopicConfigs: Sendable {
         let settings = defaults.overridden(by: own)
         var config = TopicConfig(settings, producerIDExpirationMs: producerIDExpirationMs)
         config.produce.schemas = SchemaConfig.validation(of: topic, in: image)
-        if remote.isEnabled, TieringConfig.isEnabled(for: topic, in: image) {
+        if hasRemoteStorage, TieringConfig.isEnabled(for: topic, in: image) {
             config.log.tiering = LogConfig.Tiering(
                 localRetentionMs: settings.localRetentionMs, localRetentionBytes: settings.localRetentionBytes, 
                 uploads: !settings.isRemoteCopyDisabled || settings.cleanupCompact)

@@ -41,7 +41,7 @@ final class JournalWriter {
     func writeAll() {
         if appendedTo.isEmpty { return }
         for disk in appendedTo { write(disk) }
-        if appendedTo[0].tails.budget.takePressure() { loop.post(.control(.tailBudgetLow)) }
+        if appendedTo[0].tails.budget.takePressure() { loop.post(.control(DiskEvent.tailBudgetLow)) }
         appendedTo.removeAll(keepingCapacity: true)
     }
 
@@ -49,14 +49,15 @@ final class JournalWriter {
     /// - Returns: the last durable write, if this loop waits for it.
     func written(_ disk: BrokerDisk, _ ticket: Journal.Ticket, _ error: DiskError?) -> UInt64? {
         if let error {
-            loop.post(.control(.journalFailed(disk, error)))
+            loop.post(.control(DiskEvent.journalFailed(disk, error)))
             return nil
         }
         let (upTo, waiting) = journal(of: disk).ended(ticket, now: loop.now)
         write(disk)
         var others = waiting & ~loop.id.bit
         while others != 0 {
-            loop.post(.data(.journalWritten(disk, upTo: upTo), to: LoopID(others.trailingZeroBitCount)))
+            loop.post(
+                Mail(LogProgress.journalWritten(disk, upTo: upTo), to: LoopID(others.trailingZeroBitCount)))
             others &= others - 1
         }
         return waiting & loop.id.bit != 0 ? upTo : nil
@@ -68,7 +69,7 @@ final class JournalWriter {
             guard wait.partition.disk === disk, wait.write <= write else { return false }
             durable.append(wait.partition)
             if let range = wait.writeBack { loop.turn.emit(.writeBack(range)) }
-            if let entry = wait.fullTail { loop.post(.control(.tailFull(entry))) }
+            if let entry = wait.fullTail { loop.post(.control(DiskEvent.tailFull(entry))) }
             return true
         }
         return durable
@@ -78,7 +79,7 @@ final class JournalWriter {
     func grew(_ disk: BrokerDisk, by write: DurableWrite, _ error: DiskError?) {
         guard let error else { return journal(of: disk).grew(by: write) }
         journal(of: disk).cannotGrow()
-        if error.reason != .noSpace { loop.post(.control(.journalFailed(disk, error))) }
+        if error.reason != .noSpace { loop.post(.control(DiskEvent.journalFailed(disk, error))) }
     }
 
     private func write(_ disk: BrokerDisk) {
@@ -98,7 +99,7 @@ final class JournalWriter {
             let owner = SyncOwner.journalGrowth(disk, growth)
             loop.turn.emit(.sync(SyncRequest(disk: journal.disk, write: growth, owner: owner, loop: loop.id)))
         }
-        if journal.takeRoundDue(mayGrow: mayGrow) { loop.post(.control(.journalFills(disk))) }
+        if journal.takeRoundDue(mayGrow: mayGrow) { loop.post(.control(DiskEvent.journalFills(disk))) }
     }
 
     private func journal(of disk: BrokerDisk) -> Journal {

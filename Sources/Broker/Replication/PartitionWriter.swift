@@ -183,8 +183,10 @@ package final class PartitionWriter {
     }
 
     package func postWakeUps() {
-        while let id = grown.firstLoop { loop.post(.data(.grew(grown.take(for: id)), to: id)) }
-        while let id = advanced.firstLoop { loop.post(.data(.advanced(advanced.take(for: id)), to: id)) }
+        while let id = grown.firstLoop { loop.post(Mail(LogProgress.grew(grown.take(for: id)), to: id)) }
+        while let id = advanced.firstLoop {
+            loop.post(Mail(LogProgress.advanced(advanced.take(for: id)), to: id))
+        }
     }
 
     private func partitionAdvanced(_ partition: Partition) {
@@ -205,7 +207,7 @@ package final class PartitionWriter {
             return
         }
         // Through the mailbox, so that a busy writer on another loop cannot keep this loop here.
-        loop.post(.data(.advanced([partition]), to: loop.id))
+        loop.post(Mail(LogProgress.advanced([partition]), to: loop.id))
     }
 
     // MARK: - fsync
@@ -240,7 +242,7 @@ package final class PartitionWriter {
         if let error = synced.diskError { syncFailed(of: partition, error) }
         if let next = synced.sync { loop.turn.emit(.sync(next)) }
         if synced.hasJournaled { journalAppended(partition.disk) }
-        if partition.disk.isSettling.load(ordering: .relaxed) { loop.post(.control(.synced([]))) }
+        if partition.disk.isSettling.load(ordering: .relaxed) { loop.post(.control(SyncsDone([]))) }
         wake(synced.wake, for: partition)
     }
 

@@ -135,11 +135,7 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
             return handler.execute(request, context, by: services.responder, auditLimit: services.auditLimit)
         }
         let routed = RoutedRequest(context: context, body: body())
-        switch loop {
-        case .control: services.loop.post(.control(.request(routed)))
-        case .quorum: services.loop.post(.quorum(.kafka(routed)))
-        default: services.loop.post(.data(.request(routed), to: loop))
-        }
+        services.loop.post(Mail(routed, to: loop))
     }
 
     // This class is not specialized, and a function looks up the metadata of its generic locals on entry. Inlined,

@@ -49,7 +49,7 @@ package final class RequestReader {
     package func resumeDeferred() {
         let (resumed, areOthersWaiting) = shares.resume()
         for connection in resumed { loop.turn.markDirty(connection) }
-        if areOthersWaiting { loop.post(.data(.shareOut, to: loop.id)) }
+        if areOthersWaiting { loop.post(Mail(ResumeReading(), to: loop.id)) }
     }
 
     /// - Returns: false if the connection may not be read further for now.
@@ -77,7 +77,7 @@ package final class RequestReader {
             if !isProduce { dispatcher.flush() }
             if connection.isClosing { return true }
             if !isProduce, !shares.allows(connection, isFollowed: available > length) {
-                if shares.wait(connection) { loop.post(.data(.shareOut, to: loop.id)) }
+                if shares.wait(connection) { loop.post(Mail(ResumeReading(), to: loop.id)) }
                 return false
             }
             let frame = UnsafeMutableRawBufferPointer(rebasing: bytes[consumed + 4..<consumed + 4 + length])
@@ -132,3 +132,6 @@ package final class RequestReader {
         return false
     }
 }
+
+/// From a loop to itself: the connections that have had their share of a turn may continue.
+package struct ResumeReading: LoopMessage {}

@@ -28,7 +28,8 @@ package final class Responder {
         case .caller(let callback): turn.emit(.post(callback.mail(response)))
         case .connection(let id, let sequence):
             guard let connections, connections.loopID == id.loop else {
-                return turn.emit(.post(.data(.response(response, for: context), to: id.loop)))
+                return turn.emit(
+                    .post(Mail(RoutedResponse(response: response, context: context), to: id.loop)))
             }
             guard let connection = connections[id] else { return connections.count(context, response.errors) }
             guard !response.isTooLarge else {
@@ -45,4 +46,10 @@ package final class Responder {
                 context, sequence, on: connection, bytes: response.frame.count, response.errors)
         }
     }
+}
+
+/// Another loop's response to a request from one of the receiver's connections.
+package struct RoutedResponse: LoopMessage {
+    package let response: EncodedResponse
+    package let context: RequestContext
 }

@@ -262,7 +262,7 @@ package final class QuorumMember {
     /// What changed comes before all answers: one that is given lets its client read the state as it is now.
     package func takeClientNews() -> ClientNews? { forClients.popFirst() ?? clientAnswers.popFirst() }
 
-    func tell(_ news: QuorumNews) { turn.emit(.post(.control(.quorum(news)))) }
+    func tell(_ news: QuorumNews) { turn.emit(.post(.control(news))) }
 
     /// Carries what each part has for others to them, until none has anything.
     ///

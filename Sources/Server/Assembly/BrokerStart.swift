@@ -15,6 +15,7 @@ package import Vocabulary
 /// that the metadata says are here, and says `.up`.
 package struct BrokerStart: Sendable {
     package let broker: Broker
+    package let features: Features
     let opened: [OpenedDirectory]
     private let directory: LogDirectory
     private let seed: UInt64
@@ -47,6 +48,7 @@ package struct BrokerStart: Sendable {
         self.seed = chance.next()
         broker = Broker(
             config: config, clusterID: clusterID, disks: opened.map(\.disk), topology: Topology(image: ClusterImage()))
+        features = Features(broker)
     }
 
     /// The same with all chance from one seed: for runs that are to be had again.
@@ -57,7 +59,7 @@ package struct BrokerStart: Sendable {
 
     /// The quorum loop, with what its log and its newest snapshot hold. Blocks for reading.
     package func quorumLoop(now: Moment) throws(StartError) -> QuorumLoop {
-        let loop = try QuorumLoop(broker, directory, seed: seed, now: now)
+        let loop = try QuorumLoop(features, directory, seed: seed, now: now)
         // Only now, when the metadata log exists.
         DirectoryRoles.mark(opened.compactMap { $0.directory?.disk }, broker.config)
         return loop
@@ -71,9 +73,7 @@ package struct BrokerStart: Sendable {
         now: Moment,
         inParallel: @escaping (_ count: Int, _ body: @escaping @Sendable (Int) -> Void) -> Void
     ) -> ControlLoop {
-        ControlLoop(broker: broker, directories: opened, seed: seed ^ 0x5DEE_CE66_D1CE_4E5B, now: now, inParallel: inParallel) {
-            APITable.handlers(for: $0).execute
-        }
+        ControlLoop(features: features, directories: opened, seed: seed ^ 0x5DEE_CE66_D1CE_4E5B, now: now, inParallel: inParallel)
     }
 
     // MARK: - Directories

@@ -14,21 +14,31 @@ package final class QuorumLoop {
     package let member: QuorumMember
     let znodes: ZnodeServer
     private let turn: LoopTurn
-    private let handlers: LocalHandlers
+    private let mailboxes = Mailboxes()
     private let settings: ZooKeeperSettings
     private var reporter: QuorumReporter
     private var nextConnectionID: UInt64 = 0
     private var isStopped = false
 
     /// Brings up the loop on what its directory holds: the newest snapshot is read, and the log behind it.
-    init(_ broker: Broker, _ directory: LogDirectory, seed: UInt64, now: Moment) throws(StartError) {
+    init(_ features: Features, _ directory: LogDirectory, seed: UInt64, now: Moment) throws(StartError) {
+        let broker = features.broker
         var chance = SeededGenerator(seed: seed)
         turn = LoopTurn(now: now, clock: broker.clock)
         settings = broker.config.zookeeper
         reporter = QuorumReporter(metrics: broker.metrics)
         member = try QuorumMember.start(broker, directory, seed: chance.next(), turn: turn)
         znodes = ZnodeServer(member, broker: broker, turn: turn)
-        handlers = APITable.handlers(for: member, turn: turn)
+        mailboxes.open(RoutedRequest.self, receive: features.handlers(for: member, turn: turn).execute)
+        mailboxes.open(QuorumRequest.self) { [member] in member.handle($0) }
+        mailboxes.open(ZnodeAccess.self) { [member, turn] in $0.run(on: member, turn: turn) }
+        mailboxes.open(ImageRead.self) { [member, turn] read in member.readImage { turn.emit(.post(read.callback.mail($0))) } }
+        mailboxes.open(SyncsDone.self) { [unowned self] in
+            for outcome in $0.outcomes {
+                member.synced(outcome)
+                settle()
+            }
+        }
     }
 
     /// Tells ZooKeeper's clients what happened in the quorum. What they ask next may make more happen.
@@ -99,22 +109,10 @@ package final class QuorumLoop {
 
     // MARK: - Turns
 
-    package func deliver(_ message: QuorumMessage, now: Moment) {
+    package func deliver(_ message: any LoopMessage, now: Moment) {
         turn.begin(at: now)
         if isStopped { return }
-        switch message {
-        case .synced(let outcomes):
-            for outcome in outcomes {
-                member.synced(outcome)
-                settle()
-            }
-        case .request(let request): member.handle(request)
-        case .kafka(let request): handlers.execute(request)
-        case .znodes(let receive): receive(member.state.coordination)
-        case .copyZnodes(let callback): turn.emit(.post(callback.mail((member.state.coordination, member.state.zxid))))
-        case .readImage(let callback): member.readImage { [turn] in turn.emit(.post(callback.mail($0))) }
-        case .importZnodes(let step, let callback): member.importZnodes(step) { [turn] in turn.emit(.post(callback.mail($0))) }
-        }
+        mailboxes.deliver(message)
         settle()
     }
 

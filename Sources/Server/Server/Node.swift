@@ -18,7 +18,8 @@ import Vocabulary
 /// A running broker: its disks, listeners, threads and HTTP, put together and taken apart in the right order.
 package final class Node: Sendable {
     package let settings: BrokerSettings
-    package let broker: Broker
+    package let features: Features
+    package var broker: Broker { features.broker }
     /// As opened: with the ports that were asked for as 0.
     package let listeners: [Listener]
     package let controllerListeners: [Listener]
@@ -78,20 +79,21 @@ package final class Node: Sendable {
             quorumListeners: open.ofQuorumLoop, disks: all, logger: logger, observeSync: syncNumbers.observer)
         listenerLimits.apply({ settings.broker.properties[$0] }, quotas: ClientQuotas(), to: reactor.connectionRates)
 
-        let broker: Broker
+        let features: Features
         do throws(SettingsProblems) {
-            broker = try Self.start(reactor, config, disks, journals, threads: settings.recoveryThreads)
+            features = try Self.start(reactor, config, disks, journals, threads: settings.recoveryThreads)
         } catch {
             open.close()
             Self.release(all)
             throw error
         }
+        let broker = features.broker
         syncNumbers.report(to: broker.metrics)
         let state = NodeState(started: started)
         httpListener = open.http
         watcher = ListenerWatcher(broker, limits: listenerLimits, rates: reactor.connectionRates, tls: tls, logger: logger)
         let https = reactorSettings.tls[TLSListenerSettings.httpName].map { (listener: $0, refusals: reactor.refusals) }
-        let routes = HTTPRoutes(broker, reactor, state, settings: settings, logger: logger)
+        let routes = HTTPRoutes(features, reactor, state, settings: settings, logger: logger)
         // The registry has the many clients.
         let forConsole = open.registry == nil ? budget.httpConnections : max(64, budget.httpConnections / 8)
         http = open.ofHTTP.map {
@@ -108,7 +110,7 @@ package final class Node: Sendable {
             self.registry = nil
         }
         self.settings = settings
-        self.broker = broker
+        self.features = features
         listeners = open.clients
         controllerListeners = open.controllers
         zookeeperListeners = open.zookeepers
@@ -133,7 +135,7 @@ package final class Node: Sendable {
         }
         watcher.checkNow()
         StoredConfigs.logOverrides(of: settings, in: broker, to: logger)
-        if !reactor.startDataLoops(of: broker) { return false }
+        if !reactor.startDataLoops(of: features) { return false }
         reactor.startWatchdog(limitMs: broker.health.timeoutMs) { [broker] in broker.topology.current().image.brokersByID.count > 1 }
         _ = state.enter(.ready)
         let milliseconds = (SystemClock.instant() - state.started) / 1_000_000
@@ -212,7 +214,7 @@ package final class Node: Sendable {
 
     /// Other brokers take over its partitions, before its clients are let go.
     private func handOver(until deadline: Instant) {
-        reactor.post(.control(.stopsSoon))
+        reactor.post(.control(StopNotice()))
         Self.wait(until: deadline) { broker.quorum.hasHandedOver }
     }
 
@@ -227,13 +229,13 @@ package final class Node: Sendable {
 
     private static func start(
         _ reactor: Reactor, _ config: BrokerConfig, _ disks: [any Disk], _ journals: [any Disk], threads: Int
-    ) throws(SettingsProblems) -> Broker {
+    ) throws(SettingsProblems) -> Features {
         var generator = SystemRandomNumberGenerator()
         let seed = generator.next()
         do throws(StartError) {
             let start = try BrokerStart(config: config, disks: disks, journals: journals, random: &generator, seed: seed)
             try reactor.startMetadataLoops(start, recoveryThreads: threads)
-            return start.broker
+            return start.features
         } catch {
             throw SettingsProblems(problems: [SettingsProblem(place: "log.dirs", message: error.description)])
         }

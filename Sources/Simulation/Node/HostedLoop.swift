@@ -107,7 +107,7 @@ final class HostedLoop {
             world.nodes.once(in: 8) ? Int.random(in: 1...mailbox.count, using: &world.nodes) : mailbox.count
         let taken = mailbox[..<count]
         mailbox.removeFirst(count)
-        for mail in taken { logic.deliver(mail, now: node.moment) }
+        for mail in taken { logic.deliver(mail.message, now: node.moment) }
     }
 
     private func take(_ arrival: Arrival) {

@@ -116,7 +116,6 @@ enum SimulatedBroker {
         config.properties.merge(options.properties) { _, given in given }
         // Workloads end by moving all clocks forward, which a node that cannot compare clocks would doubt for an hour.
         if !options.liveness.isEnabled { config.quorum.clockJumpHoldMs = clockJumpHoldMs }
-        config.remoteSizes = options.store.sizes
         config.dataLoops = options.dataLoops
         let address = node.network.addresses.address(ofBroker:)
         config.nodeID = BrokerID(Int32(node.number))
@@ -147,6 +146,8 @@ enum SimulatedBroker {
         var config = config(node, options)
         config.security.entropy = .seeded(seed)
         let start = try BrokerStart(config: config, disks: node.disks, seed: seed)
+        let features = start.features
+        features[TieringFeature.self].storage.sizes = options.store.sizes
         let quorum = try start.quorumLoop(now: now)
         let control = start.controlLoop(now: now) { count, body in for index in 0..<count { body(index) } }
         let broker = start.broker
@@ -160,12 +161,12 @@ enum SimulatedBroker {
             probe: quorum.member,
             topology: broker.topology,
             whenUp: .init(
-                loops: { now in dataLoops.map { ($0, DataLoop(id: $0, broker: broker, now: now, seed: seed &+ UInt64($0.index))) } },
+                loops: { now in dataLoops.map { ($0, DataLoop(id: $0, features: features, now: now, seed: seed &+ UInt64($0.index))) } },
                 ports: [.init(number: kafkaPort, listener: "PLAINTEXT", loops: dataLoops)]),
             hasLeft: { broker.quorum.hasLeft },
             hasLostDisk: { broker.disks.contains { $0.standing == .offline } })
         booted.isCatchingUp = { broker.quorum.isCatchingUp }
-        booted.shareStateBytes = { Int(broker.metrics.shares.memory.bytes) }
+        booted.shareStateBytes = { Int(features[QueuesFeature.self].metrics.memory.bytes) }
         booted.closedLogCount = { broker.metrics.control.closedLogs }
         booted.committedRecordsTruncated = { broker.metrics.byLoop.reduce(0) { $0 + $1.counters.committedRecordsTruncated } }
         return booted
@@ -188,7 +189,7 @@ enum SimulatedBroker {
         case .transferLeadership(let broker):
             let node = cluster.leader ?? cluster.nodes[0]
             guard node.state == .running else { return }
-            node.post(.quorum(.request(.admin(id: 0, .transferLeadership(to: BrokerID(Int32(broker)))))))
+            node.post(.quorum(QuorumRequest.admin(id: 0, .transferLeadership(to: BrokerID(Int32(broker))))))
         default: invariantFailed("not an admin operation: \(fault)")
         }
     }

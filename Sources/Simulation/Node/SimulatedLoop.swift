@@ -11,7 +11,7 @@ package protocol SimulatedLoop: AnyObject {
     func closed(_ connection: BrokerConnection)
     func dialed(_ token: UInt64, peer: String, now: Moment) -> BrokerConnection?
     func dialFailed(_ token: UInt64, _ failure: DialFailure, now: Moment)
-    func deliver(_ mail: Mail, now: Moment)
+    func deliver(_ message: any LoopMessage, now: Moment)
     func advance(to now: Moment) -> Instant?
     func takeDirty() -> [BrokerConnection]
     func takeOutbound() -> [LoopEffect]
@@ -29,26 +29,12 @@ extension SimulatedLoop {
     package func shutdown(now: Moment) {}
 }
 
-extension DataLoop: SimulatedLoop {
-    package func deliver(_ mail: Mail, now: Moment) {
-        guard case .data(let message, _) = mail else { invariantFailed("another loop's message was delivered to a data loop") }
-        deliver(message, now: now)
-    }
-}
+extension DataLoop: SimulatedLoop {}
 
-extension QuorumLoop: SimulatedLoop {
-    package func deliver(_ mail: Mail, now: Moment) {
-        guard case .quorum(let message) = mail else { invariantFailed("another loop's message was delivered to the quorum loop") }
-        deliver(message, now: now)
-    }
-}
+extension QuorumLoop: SimulatedLoop {}
 
 /// It has no connections.
 extension ControlLoop: SimulatedLoop {
-    package func deliver(_ mail: Mail, now: Moment) {
-        guard case .control(let message) = mail else { invariantFailed("another loop's message was delivered to the control loop") }
-        deliver(message, now: now)
-    }
     package func open(listener: String, peer: String, now: Moment) -> BrokerConnection {
         invariantFailed("a connection was assigned to the control loop")
     }

@@ -316,12 +316,7 @@ package final class SimulatedNode {
     // MARK: - What loops want
 
     func post(_ mail: Mail) {
-        let loop: LoopID =
-            switch mail {
-            case .data(_, let loop): loop
-            case .control: .control
-            case .quorum: .quorum
-            }
+        let loop = mail.loop
         guard let index = loops.firstIndex(where: { $0.id == loop }) else {
             invariantFailed("a message for loop \(loop.index), which broker \(number) does not have")
         }

@@ -69,10 +69,10 @@ struct CoordinatorLoadTests {
         harness.releaseWork()
         harness.advance(milliseconds: 5)
         #expect(try begun() == nil)
-        harness.loops[0].deliver(.producerIDs(5000..<6000), now: harness.now)
+        harness.loops[0].deliver(ProducerIDBlock(ids: 5000..<6000), now: harness.now)
         harness.settle()
         #expect(try begun() == ErrorCode.none)
-        #expect(!harness.loops[0].services.transactions.runtime.hasWaitingRequests)
+        #expect(!harness.loops[0].services.part(TransactionCoordinator.self).runtime.hasWaitingRequests)
     }
 
     @Test func `they are refused when it takes too long`() throws {

@@ -131,7 +131,7 @@ struct FetchWaitTests {
         let partition = try #require(topic.partition(0))
         let wake = partition.takeOffline("its disk failed").wake
         #expect(wake == LoopID(1).bit)
-        harness.loops[1].deliver(.advanced([partition]), now: harness.now)
+        harness.loops[1].deliver(LogProgress.advanced([partition]), now: harness.now)
         let produced = try #require(try harness.answer(to: ProduceRequest.self, from: producer))
         #expect(produced.responses[0].partitionResponses[0].errorCode == ErrorCode.kafkaStorageError.rawValue)
         let fetched = try #require(try harness.answer(to: FetchRequest.self, from: consumer))

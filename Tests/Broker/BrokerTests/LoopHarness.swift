@@ -26,7 +26,7 @@ final class LoopHarness {
     private(set) var heldWork: [WorkRequest] = []
     var holdsWork = false
     /// What went to the control loop.
-    var control: [ControlMessage] = []
+    var control: [any LoopMessage] = []
     /// Connections that a loop wants to other brokers.
     private var dials: [Dial] = []
     var lines: [LogLine] = []
@@ -38,8 +38,9 @@ final class LoopHarness {
         brokerDisk = BrokerDisk(disk: disk, directoryID: .zero)
         broker = Broker(
             config: config, clusterID: "test-cluster", disks: [brokerDisk], topology: Topology(image: ClusterImage()))
+        let features = Features(broker)
         for index in 0..<count {
-            loops.append(DataLoop(id: LoopID(index), broker: broker, now: now, seed: UInt64(index + 1)))
+            loops.append(DataLoop(id: LoopID(index), features: features, now: now, seed: UInt64(index + 1)))
         }
     }
 
@@ -203,9 +204,8 @@ final class LoopHarness {
 
     private func carryOut(_ effect: LoopEffect) {
         switch effect {
-        case .post(.data(let message, let loop)): loops[loop.index].deliver(message, now: now)
-        case .post(.control(let message)): control.append(message)
-        case .post(.quorum(let message)): invariantFailed("there is no quorum loop here for \(message)")
+        case .post(let mail) where mail.loop == .control: control.append(mail.message)
+        case .post(let mail): loops[mail.loop.index].deliver(mail.message, now: now)
         case .sync(let request): holdsSyncs ? heldSyncs.append(request) : carryOut(request)
         case .writeBack: break
         case .object(_, let mail): carryOut(.post(mail(.failure(.noStore))))
@@ -229,7 +229,7 @@ final class LoopHarness {
     private func carryOut(_ request: WorkRequest) {
         guard request.isWanted else { return }
         while request.work.step() {}
-        loops[request.loop.index].deliver(.worked(request.work), now: now)
+        loops[request.loop.index].deliver(WorkDone(request.work), now: now)
     }
 
     private func carryOut(_ request: SyncRequest) {
@@ -241,7 +241,7 @@ final class LoopHarness {
         } catch {
             failure = error
         }
-        loops[request.loop.index].deliver(.synced([SyncOutcome(owner: request.owner, error: failure)]), now: now)
+        loops[request.loop.index].deliver(SyncsDone([SyncOutcome(owner: request.owner, error: failure)]), now: now)
     }
 
     /// Takes what is queued for the peer, as the host would send it.
@@ -277,5 +277,15 @@ extension RequestContext {
         RequestContext(
             apiKey: apiKey, version: version, correlationID: 0, clientID: nil, origin: .local, receivedAt: Instant(nanoseconds: 0),
             target: .connection(ConnectionID(loop: LoopID(0), number: 1), sequence: 0))
+    }
+}
+
+extension [LoopEffect] {
+    func messages<Message: LoopMessage>(_ type: Message.Type) -> [Message] { compactMap { $0.message(type) } }
+}
+
+extension LoopEffect {
+    func message<Message: LoopMessage>(_ type: Message.Type) -> Message? {
+        if case .post(let mail) = self { mail.message as? Message } else { nil }
     }
 }

@@ -118,9 +118,9 @@ struct RoutingTests {
             #expect(peer.connection.wantsRead == frames.isEmpty)
             let posted = peer.loop.takeOutbound()
             #expect(posted.count == 1)
-            guard case .post(.control(.request(let request)))? = posted.first else { return }
+            let request = try #require(posted.messages(RoutedRequest.self).first)
             let answer = EncodedResponse(CreateTopicsResponse(), for: request.context)
-            peer.loop.deliver(.response(answer, for: request.context), now: harness.now)
+            peer.loop.deliver(RoutedResponse(response: answer, context: request.context), now: harness.now)
             #expect(peer.connection.wantsRead)
         }
     }

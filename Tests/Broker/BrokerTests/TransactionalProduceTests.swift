@@ -24,7 +24,7 @@ struct TransactionalProduceTests {
     /// With producer ids.
     private func loadCoordinator() {
         harness.broker.topology.update { _ in }
-        harness.loops[0].deliver(.producerIDs(5000..<6000), now: harness.now)
+        harness.loops[0].deliver(ProducerIDBlock(ids: 5000..<6000), now: harness.now)
         harness.advance(milliseconds: 1)
     }
 

@@ -57,11 +57,11 @@ struct TurnSharesTests {
         while resumed.count < greedy.count {
             _ = loop.takeDirty()  // Those with answers to send.
             let posted = loop.takeOutbound()
-            guard case .post(.data(.shareOut, to: loop.loop.id))? = posted.first, posted.count == 1 else {
+            guard case .post(let mail)? = posted.first, mail.message is ResumeReading, mail.loop == loop.loop.id, posted.count == 1 else {
                 Issue.record("nothing reminds the loop of those that wait: \(posted)")
                 return
             }
-            loop.deliver(.shareOut, now: harness.now)
+            loop.deliver(ResumeReading(), now: harness.now)
             let goOn = loop.takeDirty().compactMap { connection in greedy.firstIndex { $0.connection === connection } }
             #expect(!goOn.isEmpty && goOn.count <= TurnShares.resumedMax)
             #expect(greedy.count { $0.connection.wantsRead } == goOn.count)

@@ -61,18 +61,20 @@ struct UndecodableRecordTests {
             }
         }
         harness.makeKnown([topic])
-        harness.loops[0].deliver(.coordinatorsMoved, now: harness.now)
+        harness.loops[0].deliver(CoordinatorsMoved(), now: harness.now)
     }
 
     private var loaded: [Int32] {
         let services = harness.loops[0].services
         return services.groups.runtime.loadedShards().shards.map(\.index)
-            + services.transactions.runtime.loadedShards().shards.map(\.index)
+            + services.part(TransactionCoordinator.self).runtime.loadedShards().shards.map(\.index)
     }
 
     private var reportedCorrupt: Set<Int32> {
         var partitions: Set<Int32> = []
-        for case .replicaCorrupt(let replica) in harness.control { partitions.insert(replica.id.partition) }
+        for case ReplicaFault.replicaCorrupt(let replica) in harness.control {
+            partitions.insert(replica.id.partition)
+        }
         return partitions
     }
 

@@ -66,7 +66,7 @@ struct WaiterTests {
             let partition = try #require(topics[0].partition(0))
             var wake = partition.takeOffline("the topic was deleted").wake
             while wake != 0 {
-                harness.loops[wake.trailingZeroBitCount].deliver(.advanced([partition]), now: harness.now)
+                harness.loops[wake.trailingZeroBitCount].deliver(LogProgress.advanced([partition]), now: harness.now)
                 wake &= wake - 1
             }
         }

@@ -191,7 +191,7 @@ import Vocabulary
     @Test func `a loop that does not get to its mailbox holds up no other loop`() throws {
         let quorum = try TestQuorum()
         // Nobody empties the control loop's mailbox: none was started.
-        quorum.reactor.run(Array(repeating: .post(.control(.synced([]))), count: 20_000))
+        quorum.reactor.run(Array(repeating: .post(.control(SyncsDone([]))), count: 20_000))
         for port in [quorum.dataPort, quorum.port] {
             let client = try TestClient(port: port)
             try client.send(TestQuorumLogic.greeting)

@@ -115,7 +115,7 @@ final class TestLogic: LoopLogic {
             seen.earlyExits.add(1, ordering: .relaxed)
         }
     }
-    func deliver(_ message: DataMessage, now: Moment) {}
+    func deliver(_ message: any LoopMessage, now: Moment) {}
     func advance(to now: Moment) -> Instant? { nil }
     func takeOutbound() -> [LoopEffect] { [] }
     func takeDirty() -> [BrokerConnection] {

@@ -75,7 +75,7 @@ final class TestQuorumLogic: LoopLogic {
 
     func closed(_ connection: BrokerConnection) { shared.closed.add(1, ordering: .relaxed) }
 
-    func deliver(_ message: QuorumMessage, now: Moment) {
+    func deliver(_ message: any LoopMessage, now: Moment) {
         shared.messages.add(1, ordering: .relaxed)
         outbound += shared.toDial.withLock { dials in
             defer { dials = [] }
@@ -153,7 +153,7 @@ final class TestQuorum {
         wake()
     }
 
-    func wake() { reactor.run([.post(.quorum(.synced([])))]) }
+    func wake() { reactor.run([.post(.quorum(SyncsDone([])))]) }
 
     func finish() {
         if isStopped { return }

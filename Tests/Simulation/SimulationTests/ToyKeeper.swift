@@ -184,7 +184,7 @@ final class ToyLoop: SimulatedLoop {
         for path in keeper.childWatchers.keys { keeper.childWatchers[path]![ObjectIdentifier(client)] = nil }
     }
 
-    func deliver(_ mail: Mail, now: Moment) {}
+    func deliver(_ message: any LoopMessage, now: Moment) {}
 
     func advance(to now: Moment) -> Instant? {
         keeper.expire(at: now.instant)

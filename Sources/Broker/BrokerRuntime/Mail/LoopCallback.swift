@@ -22,6 +22,10 @@ package final class LoopCallback<Value: Sendable>: @unchecked Sendable {
             guard let body = self.body.take() else { invariantFailed("a callback was called twice") }
             body(value)
         }
-        return loop == .control ? .control(.callback(run)) : .data(.callback(run), to: loop)
+        return Mail(CallbackDue(run: run), to: loop)
     }
+}
+
+struct CallbackDue: LoopMessage {
+    let run: @Sendable () -> Void
 }

@@ -2,7 +2,7 @@ package import Metadata
 package import Vocabulary
 
 /// What the control loop wants of the quorum.
-package enum QuorumRequest: Sendable {
+package enum QuorumRequest: LoopMessage {
     /// A command for the controller, wherever it is; ends as `QuorumNews.commandEnded`.
     case command(id: UInt64, MetadataCommand)
     /// The broker comes up: a session, the ephemeral znode, and the registration; ends as `QuorumNews.joined`.
@@ -21,7 +21,7 @@ package enum QuorumAdmin: Sendable, Equatable {
 }
 
 /// What the quorum tells the control loop, in the order in which it came to pass.
-package enum QuorumNews: Sendable {
+package enum QuorumNews: LoopMessage {
     /// Facts became true: the image with them, and which they are.
     case committed(ClusterImage, [MetadataRecord], Offset)
     /// A snapshot took the place of all that was known.

@@ -32,14 +32,9 @@ package struct LoopCounters: Sendable {
     /// Partitions refused; a request may have several.
     package var produceErrors: UInt64 = 0
     package var fetchErrors: UInt64 = 0
-    /// Transactions whose end was decided here.
-    package var transactionsCommitted: UInt64 = 0
-    package var transactionsAborted: UInt64 = 0
-    package var transactionsTimedOut: UInt64 = 0
     /// Requests, or parts of them, that other brokers were asked in a client's place, and those that they have not answered.
     package var forwardedRequests: UInt64 = 0
     package var forwardingErrors: UInt64 = 0
-    package var shares = ShareCounters()
     /// By `index(ofAPI:)`.
     package var requests: [RequestCounter] = Array(repeating: RequestCounter(), count: 105)
 
@@ -57,7 +52,6 @@ package struct LoopCounters: Sendable {
     /// How often anything was counted that a scrape should not miss.
     package var changes: UInt64 {
         requestCount &+ copiedBytes &+ committedRecordsTruncated &+ possiblyCommittedRecordsTruncated &+ truncationsRefused &+ replicasRecopied
-            &+ transactionsTimedOut &+ shares.changes
     }
     private var requestCount: UInt64 = 0
 
@@ -148,15 +142,6 @@ package struct ControlCounters: Sendable {
     package init() {}
 }
 
-/// What this broker coordinates, some seconds old.
-package struct CoordinatorCounters: Sendable {
-    package var groups = 0
-    package var offsetBytes = 0
-    package var transactionalIDs = 0
-    package var openTransactions = 0
-    package init() {}
-}
-
 /// What the sync pool measures.
 package struct SyncCounters: Sendable {
     package var rounds: UInt64 = 0
@@ -171,54 +156,24 @@ package final class Metrics: Sendable {
     private let loops = Mutex<[Int: LoopCounters]>([:])
     private let controlCounters = Mutex(ControlCounters())
     private let syncCounters = Mutex(SyncCounters())
-    /// Both by loop.
-    private let coordinatorCounters = Mutex<[Int: CoordinatorCounters]>([:])
-    private let lags = Mutex<[Int: [GroupLag]]>([:])
-    private let offsetMemory: CoordinatorMemory
-    package let remote: RemoteStorage = RemoteStorage()
     private let quorumGauges = Mutex(QuorumGauges())
 
     package let topicTraffic = TopicTraffic()
     package let clientTraffic = ClientTraffic()
     package let topicClients = TopicClients()
     package let history = TrafficHistory()
-    package let shares = ShareMetrics()
-    package let schemas = SchemaMetrics()
-
-    /// More series would overwhelm a scraper.
-    package static let groupLagsMax = 10_000
-
-    package init(offsetMemory: CoordinatorMemory = CoordinatorMemory()) { self.offsetMemory = offsetMemory }
+    
+    package init() {}
 
     package func publish(_ counters: LoopCounters, of loop: LoopID) { loops.withLock { $0[loop.index] = counters } }
     package func publish(_ counters: ControlCounters) { controlCounters.withLock { $0 = counters } }
     package func publish(_ gauges: QuorumGauges) { quorumGauges.withLock { $0 = gauges } }
-    package func publish(groupLags: [GroupLag], of loop: LoopID) { lags.withLock { $0[loop.index] = groupLags } }
-    package func updateCoordinators(of loop: LoopID, _ body: (inout CoordinatorCounters) -> Void) {
-        coordinatorCounters.withLock { body(&$0[loop.index, default: CoordinatorCounters()]) }
-    }
     package func update(_ body: (inout SyncCounters) -> Void) { syncCounters.withLock { body(&$0) } }
 
     package var byLoop: [(loop: Int, counters: LoopCounters)] {
         loops.withLock { all in all.keys.sorted().map { ($0, all[$0]!) } }
     }
     package var control: ControlCounters { controlCounters.withLock { $0 } }
-    package var coordinators: CoordinatorCounters {
-        var total = CoordinatorCounters()
-        total.offsetBytes = offsetMemory.bytes
-        for counters in coordinatorCounters.withLock({ $0 }).values {
-            total.groups += counters.groups
-            total.transactionalIDs += counters.transactionalIDs
-            total.openTransactions += counters.openTransactions
-        }
-        return total
-    }
-    /// Of the groups that this broker coordinates, some seconds old.
-    package var groupLags: [GroupLag] {
-        let byLoop = lags.withLock { $0 }
-        let all = byLoop.keys.sorted().flatMap { byLoop[$0]! }
-        return Array((all.filter { $0.committed != nil } + all.filter { $0.committed == nil }).prefix(Self.groupLagsMax))
-    }
     package var quorum: QuorumGauges { quorumGauges.withLock { $0 } }
     package var sync: SyncCounters { syncCounters.withLock { $0 } }
 }

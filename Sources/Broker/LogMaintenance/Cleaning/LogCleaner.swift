@@ -6,7 +6,7 @@ import Ports
 import Vocabulary
 
 /// Compacts this broker's logs in the work pool, one at a time in each log directory.
-final class LogCleaner {
+package final class LogCleaner: MetadataObserver {
     private static let blockedWarningsMax: Int = 20
     private static let clockDoubtMaxMs: Int64 = 60_000
 
@@ -37,7 +37,9 @@ final class LogCleaner {
         if let index = loop.directories.index(of: partition.disk) { schedules[index].opened(partition) }
     }
 
-    func configChanged() { for index in schedules.indices { schedules[index].endPause(at: loop.now) } }
+    package func configChanged() {
+        for index in schedules.indices { schedules[index].endPause(at: loop.now) }
+    }
 
     func startIfDue() { for index in schedules.indices { startIfDue(in: index) } }
 

@@ -6,7 +6,7 @@ package import Vocabulary
 
 /// Advances log start offsets (KIP-107). A deletion completes only when the records cannot come back, neither
 /// after a crash nor with another leader.
-package final class RecordDeleter {
+package final class RecordDeleter: LoopService {
     /// An offset of -1 means the high watermark.
     package typealias Deletion = (partition: TopicPartition, offset: Int64)
     /// The offset is the new log start offset, or -1 if the leader deleted nothing.
@@ -18,14 +18,9 @@ package final class RecordDeleter {
     private let loop: ControlEnvironment
     private let controller: ControllerClient
     private let disks: DiskMonitor
-    private let restorePoint: RestorePointCut
     private var waits: DeletionWaits = DeletionWaits()
 
-    init(
-        loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor,
-        restorePoint: RestorePointCut
-    ) {
-        self.restorePoint = restorePoint
+    init(loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor) {
         self.controller = controller
         self.loop = loop
         self.disks = disks
@@ -53,7 +48,7 @@ package final class RecordDeleter {
             let sync = PendingFsync(
                 of: target.partition, inSyncMin: topic.config.minInSyncReplicas, upTo: end)
             let isEmpty = end.map { $0 <= target.partition.tier.log?.start ?? 0 } ?? false
-            let isHeld = isEmpty ? nil : restorePoint.holdDeletion(in: target.partition, until: holdEnd)
+            let isHeld = isEmpty ? nil : loop.remoteTier?.holdDeletion(in: target.partition, until: holdEnd)
             if isHeld != nil { held[deletion.partition] = (target.partition, target.partition.logEnd) }
             let isPending = {
                 isHeld?() == true || sync?.isPending() == true

@@ -4,7 +4,6 @@ import HashTreeCollections
 import Metadata
 import Partitions
 import Ports
-import RemoteLog
 import Vocabulary
 
 /// Verifies this broker's logs in the background, and repairs corrupt batches from other replicas or the bucket.
@@ -87,16 +86,12 @@ final class LogScrubber {
         let source = loop.image.partitions[partition.key]?.isr.first {
             $0 != loop.nodeID && !scrub.asked.contains($0) && loop.image.brokers[$0]?.isFenced == false
         }
-        if source == nil, let manifest = partition.tier.log?.manifest, !manifest.isBackup,
+        if source == nil, let remote = loop.remoteTier, partition.tier.log?.manifest?.isBackup == false,
             scrub.asked.insert(.none).inserted
         {
-            return loop.remote.run { [offset = scrub.wantedOffset] objects throws(RemoteError) in
-                try RemoteReader(RemoteIndex(partition.key, manifest, objects), bound: manifest.end).batches(
-                    from: offset, maxBytes: 1
-                ).bytes
-            } completion: { [unowned self] result in
+            return remote.readBatch(of: partition, at: scrub.wantedOffset) { [unowned self] batch in
                 // An empty offer is refused, and the loss is then logged.
-                scrub.offer((try? result.get()) ?? [])
+                scrub.offer(batch)
                 run(scrub)
             }
         }
@@ -113,7 +108,9 @@ final class LogScrubber {
             run(scrub)
         }
         loop.post(
-            .data(.fetchBatch(partition, at: scrub.wantedOffset, from: source, callback), to: LoopID(0)))
+            Mail(
+                FollowerTask.fetchBatch(partition, at: scrub.wantedOffset, from: source, callback),
+                to: LoopID(0)))
     }
 
     @_optimize(none)

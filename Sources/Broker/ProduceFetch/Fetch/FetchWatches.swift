@@ -43,7 +43,7 @@ final class FetchWatches {
             }
         }
         if !changed.isEmpty {
-            loop.post(.data(set.follower == nil ? .advanced(changed) : .grew(changed), to: loop.id))
+            loop.post(Mail(set.follower == nil ? LogProgress.advanced(changed) : .grew(changed), to: loop.id))
         }
     }
 

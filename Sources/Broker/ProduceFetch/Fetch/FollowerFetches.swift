@@ -34,7 +34,7 @@ struct FollowerFetches {
             guard let durable = entry.durable, let partition = partition(of: entry) else { continue }
             if entry.isSuspect {
                 set[slot].isSuspect = false
-                loop.post(.control(.suspected(partition, from: entry.fetchOffset)))
+                loop.post(.control(ReplicaFault.suspected(partition, from: entry.fetchOffset)))
             }
             let report = FollowerReport(
                 end: entry.fetchOffset, durable: durable, start: entry.startOffset,
@@ -43,7 +43,7 @@ struct FollowerFetches {
             let result = partition.heard(
                 report, of: follower, currentEpoch: entry.currentLeaderEpoch,
                 lastFetchedEpoch: entry.lastFetchedEpoch, at: loop.now)
-            if let proposal = result.proposal { loop.post(.control(.isrProposed(proposal))) }
+            if let proposal = result.proposal { loop.post(.control(proposal)) }
             if result.isDueAgain { set.reportAgain(slot) }
             writer.wake(result.wake, for: partition)
         }

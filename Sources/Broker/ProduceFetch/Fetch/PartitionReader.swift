@@ -81,7 +81,7 @@ final class PartitionReader {
         }
         if !outcome.wouldWait { read.found(outcome) }
         if wait.minBytes > 1, let slice = read.slice { wait.verified[slot] = slice }
-        if read.isDamaged { loop.post(.control(.suspected(partition, from: entry.readOffset))) }
+        if read.isDamaged { loop.post(.control(ReplicaFault.suspected(partition, from: entry.readOffset))) }
         // Clients retry a storage error silently, which is right only if another replica can repair the batch.
         if case .failure(.corrupted) = outcome,
             loop.topology.image.partition(partition.topicID, entry.index)?.replicas.count == 1

@@ -5,6 +5,7 @@ import Partitions
 import Ports
 import Records
 import RemoteLog
+import RemoteReads
 import Requests
 import Vocabulary
 

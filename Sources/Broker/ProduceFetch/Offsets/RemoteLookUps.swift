@@ -1,6 +1,7 @@
 import BrokerRuntime
 import Ports
 import RemoteLog
+import RemoteReads
 import Requests
 import Vocabulary
 

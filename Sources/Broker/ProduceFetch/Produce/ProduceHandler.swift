@@ -6,7 +6,6 @@ import Partitions
 import Records
 package import Replication
 package import Requests
-import SchemaAPIs
 import Vocabulary
 package import Wire
 
@@ -50,7 +49,7 @@ package final class ProduceHandler: InPlaceHandler {
     /// Nil without an authorizer.
     private let grants: GrantCache?
     private let codecs: CodecScratch = CodecScratch()
-    private let schemas: SchemaInspector
+    private let schemas: any ProduceValidator
     private var staging: ProduceStaging = ProduceStaging()
     /// Set if the request being staged is postponed for a log move.
     private var movingPartition: TopicIDPartition?
@@ -68,7 +67,7 @@ package final class ProduceHandler: InPlaceHandler {
         appender = ProduceAppender(loop: loop, writer: writer, verifier: verifier, responder: responder)
         forwarder = ProduceForwarder(loop: loop, peers: peers, responder: responder)
         disks = DiskAdmission(loop: loop)
-        schemas = SchemaInspector(loop.broker, .onLoop)
+        schemas = loop.registry.part()
         grants = loop.hasAuthorizer ? GrantCache(loop: loop) : nil
     }
 
@@ -127,7 +126,7 @@ package final class ProduceHandler: InPlaceHandler {
     private func validateInPool(_ request: InPlaceRequest, routes: PeerRoutes?) throws(WireError) {
         let work = ProduceWork(
             request.body, version: request.context.version, now: loop.turn.now.timestamp,
-            schemas: SchemaInspector(loop.broker, .inPool))
+            schemas: schemas.makeForPool())
         var at = 0
         let draft = try readHead(of: request, &at)
         try stageTopics(

@@ -1,7 +1,6 @@
 import BrokerRuntime
 import Records
 import Requests
-import SchemaAPIs
 import Vocabulary
 
 /// A Produce request with batches that are long to look at: compressed ones that unpack to much, or such as the topic
@@ -14,7 +13,7 @@ final class ProduceWork: Work, @unchecked Sendable {
     private let version: Int16
     private let now: Timestamp
     private var batches: [(result: Int, range: Range<Int>, rules: ProduceRules)] = []
-    private var schemas: SchemaInspector
+    private var schemas: any ProduceValidator
     private var next = 0
     private var verdicts = [Int: ProduceVerdict]()
     private var rebuiltBytes = 0
@@ -22,7 +21,7 @@ final class ProduceWork: Work, @unchecked Sendable {
     /// What the batches of one request may take that are packed anew: small ones can unpack to a thousand times their size.
     private static let rebuiltBytesMax = 128 << 20
 
-    init(_ frame: UnsafeMutableRawBufferPointer, version: Int16, now: Timestamp, schemas: SchemaInspector) {
+    init(_ frame: UnsafeMutableRawBufferPointer, version: Int16, now: Timestamp, schemas: any ProduceValidator) {
         self.schemas = schemas
         self.frame = .allocate(byteCount: frame.count, alignment: 8)
         self.frame.copyMemory(from: UnsafeRawBufferPointer(frame))
@@ -39,14 +38,13 @@ final class ProduceWork: Work, @unchecked Sendable {
     func run(for request: InPlaceRequest, on loop: LoopEnvironment, completion: @escaping () -> Void) {
         let place: WorkPlace = batches.contains { $0.rules.schemas != nil } ? .schemas : .shared
         loop.work.run(self, in: place, for: request.connection) { [self, unowned loop] in
-            guard schemas.needsCatchUp else {
-                schemas.reportViolations(of: request.context, on: loop)
-                return completion()
-            }
-            loop.catchUpSchemas { [self] problem in
-                (schemas, next, rebuiltBytes) = (SchemaInspector(loop.broker, .caughtUp(problem: problem)), 0, 0)
+            let isRetried = schemas.retryIfStale(on: loop) { [self] validator in
+                (schemas, next, rebuiltBytes) = (validator, 0, 0)
                 run(for: request, on: loop, completion: completion)
             }
+            if isRetried { return }
+            schemas.reportViolations(of: request.context, on: loop)
+            completion()
         }
     }
 

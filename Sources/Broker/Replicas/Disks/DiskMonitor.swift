@@ -78,7 +78,7 @@ final class DiskMonitor {
                     "All log directories are offline; the broker serves no partitions until it is restarted.")
             }
             // The first directory holds the metadata log.
-            if index == 0 { return loop.post(.quorum(.request(.diskFailed("\(error)")))) }
+            if index == 0 { return loop.post(.quorum(QuorumRequest.diskFailed("\(error)"))) }
             // Otherwise the controller would keep assigning replicas that this broker cannot store.
             if directories.allSatisfy({ $0.isOffline || $0.isMetadataOnly }) {
                 return loop.turn.emit(.failed(StartError("Every directory of log.dirs has failed: \(error)")))

@@ -25,10 +25,13 @@ package struct LogDirectoryInventory {
         package let incoming: (id: TopicPartition, lag: Int64)?
     }
 
-    let loop: ControlEnvironment
-    let topics: HostedTopics
-    let mover: LogMover
-    let fileCheck: SegmentFileCheck
+    private let loop: ControlEnvironment
+    private let topics: HostedTopics
+    private let mover: LogMover
+
+    package init(loop: ControlEnvironment, topics: HostedTopics, mover: LogMover) {
+        (self.loop, self.topics, self.mover) = (loop, topics, mover)
+    }
 
     /// - Parameter wanted: the partitions by topic name. Nil: all.
     package func describe(_ wanted: [ExactText: Set<Int32>]?) -> [Directory] {
@@ -48,7 +51,7 @@ package struct LogDirectoryInventory {
                         let remote = topic.config.log.tiering.map {
                             (
                                 partition.tier.log?.manifest?.byteCount ?? 0, partition.tier.lagBytes,
-                                $0.downloads && fileCheck.hasPassed(partition)
+                                $0.downloads && loop.remoteTier?.hasCheckedSegments(of: partition) == true
                                     ? partition.tier.evictedCount : -1
                             )
                         }

@@ -7,7 +7,7 @@ import Synchronization
 import Vocabulary
 
 /// The control loop's fsyncs: those of single partitions, and the rounds that free space in a journal.
-final class PartitionSyncer {
+package final class PartitionSyncer: LoopService {
     private let loop: ControlEnvironment
     private let disks: DiskMonitor
     private var queue: PartitionSyncQueue = PartitionSyncQueue()
@@ -19,7 +19,7 @@ final class PartitionSyncer {
         self.disks = disks
     }
 
-    var retryAt: Instant? { queue.retryAt }
+    var nextWake: Instant? { queue.retryAt }
 
     /// Begins or completes an fsync of the partition, in the work pool.
     func sync(_ partition: Partition, _ step: Partition.SyncStep = .begin) {
@@ -65,7 +65,9 @@ final class PartitionSyncer {
         for (partition, synced) in work.results {
             if let error = synced.diskError { disks.failed(partition.disk, error) }
             if let next = synced.sync { loop.turn.emit(.sync(next)) }
-            if synced.hasJournaled { loop.post(.data(.journalAppended(partition.disk), to: LoopID(0))) }
+            if synced.hasJournaled {
+                loop.post(Mail(LogProgress.journalAppended(partition.disk), to: LoopID(0)))
+            }
             loop.wake(synced.wake, for: partition)
         }
         resumeJournalRounds()

@@ -18,7 +18,7 @@ struct UnsoundReplica: Equatable {
 
 /// Tracks the local replicas that have lost records, and reports them, so that the controller elects others
 /// until these have caught up.
-final class LostReplicas {
+package final class LostReplicas: LoopService {
     private static let warningsMax: Int = 20
     private static let followerTurnMs: Int64 = 2000
 
@@ -274,7 +274,7 @@ final class LostReplicas {
 
     // MARK: - Reporting logs for elections
 
-    var nextReport: Instant? { reporter.nextWake }
+    var nextWake: Instant? { reporter.nextWake }
 
     func scanForElections() { reporter.scan(loop.image) }
     func noteChanges(_ records: [MetadataRecord]) { reporter.note(records, in: loop.image) }
@@ -283,7 +283,7 @@ final class LostReplicas {
         reporter.noteRefusal(of: partition.key, epoch: epoch, in: loop.image)
     }
 
-    func sendDueReports() {
+    func advance() {
         for reports in reporter.takeDue(
             at: loop.now, loop.image, corrupt: corrupt, replica: loop.upkeep.partition)
         {

@@ -163,10 +163,9 @@ final class PartitionLoader {
         var recovery = home.directory?.recoveryStart(of: id, topic) ?? RecoveryStart()
         recovery.cachesWrites = config.writeCaching
         recovery.acceptsMissingSegments = state.replicas.count == 1 || hasNoIntactReplica(state)
-        let remote =
-            loop.image.remote[TopicIDPartition(topic: topic, partition: id.partition)] ?? RemoteLogState()
-        recovery.uploaded = remote.start..<remote.end
-        recovery.readableUploadEnd = remote.manifest?.isBackup == true ? nil : remote.evictableEnd
+        let remote = loop.image.remote[TopicIDPartition(topic: topic, partition: id.partition)]
+        recovery.uploaded = remote.map { $0.start..<$0.end } ?? 0..<0
+        recovery.readableUploadEnd = remote?.manifest?.isBackup == true ? nil : remote?.evictableEnd ?? 0
         recovery.mayPredateRemovalHistory = loop.image.metadataVersion < .coordinatedCompaction
         // Needs no storage epoch: only a broker that has run before can be in the ELR.
         let isWiped =
@@ -179,7 +178,8 @@ final class PartitionLoader {
             isRolledBack: isWiped && !Canary.trustsRestoredDirectory.isChosen
                 || home.directory?.rollback(from: loop.image) != nil,
             isCheckpointIdentified: home.directory?.checkpoints.hasTopicID(of: id) ?? true,
-            closed: existing.flatMap { closedLog(id, topic, in: $0) }, evictableEnd: remote.evictableEnd)
+            closed: existing.flatMap { closedLog(id, topic, in: $0) }, evictableEnd: remote?.evictableEnd ?? 0
+        )
     }
 
     private func closedLog(_ id: TopicPartition, _ topic: TopicID, in index: Int) -> (

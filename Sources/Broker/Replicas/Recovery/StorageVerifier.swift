@@ -7,7 +7,7 @@ import Vocabulary
 
 /// Writes the storage epoch into the log directories and records it with the controller. Only then does the
 /// broker ask to be unfenced.
-final class StorageVerifier {
+package final class StorageVerifier: LoopService {
     private let loop: ControlEnvironment
     private let controller: ControllerClient
     private let disks: DiskMonitor
@@ -38,7 +38,7 @@ final class StorageVerifier {
         confirm()
     }
 
-    func refreshIfDue() {
+    func advance() {
         guard loop.phase == .serving, confirmedAt == .verifiedStorage, !isWriting,
             refresh.isDue(
                 at: loop.now,

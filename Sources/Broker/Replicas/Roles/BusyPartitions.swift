@@ -18,6 +18,8 @@ struct BusyPartitions {
     /// Removed partitions with a write in progress, and the orders for their directories.
     private var removed: [(partition: Partition, orders: [DirectoryOrder])] = []
 
+    func nextRetry(after now: Instant) -> Instant? { isEmpty ? nil : now.adding(milliseconds: Self.retryMs) }
+
     var isEmpty: Bool { changes.isEmpty && removed.isEmpty }
 
     /// Keeps the newest state: an ISR response can carry an older one than the metadata log did.

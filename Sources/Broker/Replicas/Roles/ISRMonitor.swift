@@ -7,7 +7,7 @@ import Vocabulary
 /// Removes stalled followers from the ISRs that this broker leads, long before `replica.lag.time.max.ms`.
 ///
 /// It visits only partitions with uncommitted records, and does no I/O, so a hung disk cannot delay it.
-final class ISRMonitor {
+package final class ISRMonitor: LoopService {
     private static let intervalMs: Int64 = 100
     /// Lengthens the interval when very many partitions are busy.
     private static let partitionsPerMs: Int = 50

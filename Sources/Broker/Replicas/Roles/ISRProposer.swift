@@ -3,7 +3,7 @@ import Partitions
 import Vocabulary
 
 /// Sends the ISR changes of local leaders to the controller, and applies its responses (KIP-497).
-final class ISRProposer {
+package final class ISRProposer: LoopService {
     /// The controller decides a command on the Raft thread, while heartbeats wait.
     private static let proposalsPerCommand: Int = 1000
 
@@ -23,7 +23,7 @@ final class ISRProposer {
     func add(_ proposal: PartitionProposal) { queued.append(proposal) }
 
     /// Sends the proposals of a turn, in few commands.
-    func flush() {
+    package func advance() {
         if queued.isEmpty { return }
         let all = queued
         queued = []

@@ -29,13 +29,13 @@ final class LeaderChanges {
             haveCoordinatorsMoved = false
             // A loop that has not begun yet looks at all partitions when it does.
             for id in (0..<loop.broker.config.dataLoops).map(LoopID.init) where early.hasBegun(id) {
-                loop.post(.data(.coordinatorsMoved, to: id))
+                loop.post(Mail(CoordinatorsMoved(), to: id))
             }
         }
         if followed.isEmpty { return }
         for (id, partitions) in followed.sorted(by: { $0.key.index < $1.key.index })
         where !early.keep(partitions, for: id) {
-            loop.post(.data(.follow(partitions), to: id))
+            loop.post(Mail(FollowerTask.follow(partitions), to: id))
         }
         followed = [:]
     }

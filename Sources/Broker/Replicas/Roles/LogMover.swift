@@ -7,7 +7,7 @@ import Ports
 package import Vocabulary
 
 /// Moves replicas between this broker's log directories, one at a time (KIP-113).
-package final class LogMover {
+package final class LogMover: LoopService {
     /// How long a move waits for the last commits. A follower that is down must not keep the partition closed.
     private static let closingMaxMs: Int64 = 1000
     private static let offlineMaxMs: Int64 = 3000
@@ -24,7 +24,7 @@ package final class LogMover {
     private var queued: [TopicIDPartition: Int] = [:]
     private(set) var current: LogMove?
     /// When the paused current move continues.
-    private(set) var resumesAt: Instant?
+    private(set) var nextWake: Instant?
     private var closingDeadline: Instant = Instant(nanoseconds: 0)
     private var afterReplacement: [() -> Void] = []
 
@@ -87,11 +87,11 @@ package final class LogMover {
     func advance() {
         if current == nil, !queued.isEmpty { startNext() }
         // The rate may have been raised since the pause began.
-        if resumesAt != nil, case .pausing? = current?.phase {
-            resumesAt = loop.broker.throttles.logDirectories.nextFree(after: loop.now) ?? loop.now
+        if nextWake != nil, case .pausing? = current?.phase {
+            nextWake = loop.broker.throttles.logDirectories.nextFree(after: loop.now) ?? loop.now
         }
-        guard let move = current, let due = resumesAt, due <= loop.now else { return }
-        resumesAt = nil
+        guard let move = current, let due = nextWake, due <= loop.now else { return }
+        nextWake = nil
         switch move.phase {
         case .copied: release(move)
         case .returned: restoreSource(of: move)
@@ -104,7 +104,7 @@ package final class LogMover {
     /// The replica is being deleted.
     func cancel(of partition: Partition, _ topic: RunningTopic) {
         guard let move = current, move.partition === partition else { return }
-        (current, resumesAt, afterReplacement) = (nil, nil, [])
+        (current, nextWake, afterReplacement) = (nil, nil, [])
         directories[move.index].partitionCount -= 1
         if !directories[move.index].isOffline {
             provisioner.enqueue(.discard(move), partition.id.partition, of: topic, in: move.index)
@@ -178,7 +178,7 @@ package final class LogMover {
         case .pausing:
             let throttle = loop.broker.throttles.logDirectories
             throttle.charge(move.byteCount, at: loop.now)
-            resumesAt = throttle.nextFree(after: loop.now) ?? loop.now
+            nextWake = throttle.nextFree(after: loop.now) ?? loop.now
         case .copied:
             closingDeadline = loop.now.adding(milliseconds: Self.closingMaxMs)
             release(move)
@@ -197,7 +197,7 @@ package final class LogMover {
             disks.failed(move.partition.disk, error)
             // The log is not durable yet, which its next `Partition` would assume.
             if error.isResourceShortage {
-                return resumesAt = loop.now.adding(milliseconds: Self.shortageRetryMs)
+                return nextWake = loop.now.adding(milliseconds: Self.shortageRetryMs)
             }
             // The failed source may still be marked incomplete. The next start then deletes it, and needs the copy.
             if move.isCopyComplete { keepSource(of: move) } else { abandon(move) }
@@ -222,7 +222,7 @@ package final class LogMover {
         let partition = move.partition
         guard loop.upkeep.partition(partition.key) === partition else { return abandon(move) }
         if !partition.close(), loop.now < closingDeadline {
-            return resumesAt = loop.now.adding(milliseconds: 1)
+            return nextWake = loop.now.adding(milliseconds: 1)
         }
         guard let released = partition.release("it is moving to \(move.disk.disk.name)") else {
             guard partition.offlineReason == nil else { return abandon(move) }
@@ -231,10 +231,10 @@ package final class LogMover {
                 return loop.work.run(in: .maintenance(partition.disk)) {
                     try? partition.openLog()
                 } completion: { [unowned self] _ in
-                    if move === current { resumesAt = loop.now.adding(milliseconds: BusyPartitions.retryMs) }
+                    if move === current { nextWake = loop.now.adding(milliseconds: BusyPartitions.retryMs) }
                 }
             }
-            return resumesAt = loop.now.adding(milliseconds: BusyPartitions.retryMs)
+            return nextWake = loop.now.adding(milliseconds: BusyPartitions.retryMs)
         }
         loop.wake(released.wake, for: partition)
         leaderChanges.followedLeaderChanged(of: partition)
@@ -324,7 +324,7 @@ package final class LogMover {
     }
 
     private func keepSource(of move: LogMove) {
-        (current, resumesAt) = (nil, nil)
+        (current, nextWake) = (nil, nil)
         directories[move.index].partitionCount -= 1
         move.partition.reopen()
         guard let released = move.released, let source = directories.index(of: move.partition.disk) else {

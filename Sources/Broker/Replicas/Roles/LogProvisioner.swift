@@ -6,7 +6,7 @@ import Ports
 import Vocabulary
 
 /// Creates, opens and deletes partition directories in the work pool, and turns new logs into replicas.
-final class LogProvisioner {
+package final class LogProvisioner: LoopService {
     private let loop: ControlEnvironment
     private let topics: HostedTopics
     private let disks: DiskMonitor
@@ -31,8 +31,7 @@ final class LogProvisioner {
         self.deferred = deferred
     }
 
-    var hasRetries: Bool { !busy.isEmpty }
-    var nextWake: Instant? { created.deadline }
+    package var nextWake: Instant? { Instant.earliest(created.deadline, busy.nextRetry(after: loop.now)) }
 
     func isStalled(_ disk: BrokerDisk) -> Bool { orders.isStalled(disk, at: loop.now) }
 
@@ -64,7 +63,9 @@ final class LogProvisioner {
     /// Detaches an offline replica's log. While a write is in progress, its directory's operations wait.
     func detachLog(of partition: Partition) { if !partition.detachLog() { busy.deferRemoval(of: partition) } }
 
-    func retry() { if !busy.isEmpty { for order in busy.takeUnblockedOrders() { orders.add(order) } } }
+    package func advance() {
+        if !busy.isEmpty { for order in busy.takeUnblockedOrders() { orders.add(order) } }
+    }
 
     /// Starts the queued operations of each idle disk, and the replicas that are due.
     func start() {

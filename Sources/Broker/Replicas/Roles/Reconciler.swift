@@ -9,7 +9,7 @@ import Vocabulary
 ///
 /// It compares states and does not replay changes, so it can stop anywhere and start again. A topic that is
 /// deleted while its logs are being created simply changes direction.
-final class Reconciler {
+package final class Reconciler: LoopService {
     private enum Progress {
         /// The slice has ended.
         case interrupted
@@ -95,6 +95,8 @@ final class Reconciler {
     /// The broker's configuration provides the topics' defaults.
     func noteDefaultsChanged() { for id in topics.all.keys.sorted() { topics.markChanged(id) } }
 
+    package var nextWake: Instant? { topics.hasChanges ? loop.now : nil }
+
     func noteSnapshot() {
         // Deleted topics go first, because new ones may have their names.
         for id in topics.all.keys.sorted() where loop.image.topics[id] == nil { topics.markChanged(id) }
@@ -103,7 +105,7 @@ final class Reconciler {
 
     // MARK: - Reconciling
 
-    func runSlice() {
+    package func advance() {
         defer { provisioner.start() }
         var steps = Self.stepsPerSlice
         for _ in 0..<Self.topicsPerSlice {

@@ -5,7 +5,7 @@ import Vocabulary
 
 /// Applies the committed state and configuration to local replicas. A change that meets a write in progress is
 /// retried, because the write may hang and this loop must not.
-final class ReplicaRoles {
+package final class ReplicaRoles: LoopService {
     private let loop: ControlEnvironment
     private let topics: HostedTopics
     private let leaderChanges: LeaderChanges
@@ -25,11 +25,11 @@ final class ReplicaRoles {
         self.syncer = syncer
     }
 
-    var hasRetries: Bool { !busy.isEmpty }
+    package var nextWake: Instant? { busy.nextRetry(after: loop.now) }
 
     /// - Parameter isNew: the replica does not fetch until `startFetching`.
     func assign(_ state: PartitionState, to partition: Partition, isNew: Bool = false) {
-        updateRemoteLog(of: partition)
+        loop.remoteTier?.updateRemoteLog(of: partition)
         let before = partition.leadership
         let truncation = demoted.pendingOffset(of: partition, state)
         guard let loops = partition.become(state, on: loop.nodeID, mayLead: truncation == nil) else {
@@ -63,15 +63,6 @@ final class ReplicaRoles {
         }
     }
 
-    func updateRemoteLog(of partition: Partition) {
-        guard let log = loop.image.remote[partition.key] else { return }
-        // After tiered storage was switched off, an old backup must not keep a replica from leading.
-        let isAbandoned =
-            !loop.configs.remote.isEnabled && log.manifest?.isBackup == true
-            && partition.logEnd >= log.restoredEnd
-        partition.tier.update(isAbandoned ? nil : log)
-    }
-
     /// The elected replicas that must be restored from the bucket, since the last call.
     func takeRestoring() -> [Partition] { exchange(&restoring, with: []) }
 
@@ -90,7 +81,7 @@ final class ReplicaRoles {
         if !config.writeCaching { syncer.sync(partition) }
     }
 
-    func retry() {
+    package func advance() {
         if busy.isEmpty { return }
         for change in busy.takeChanges() where change.partition.offlineReason == nil {
             if change.needsConfig, let topic = topics[change.partition.topicID] {

@@ -62,7 +62,7 @@ struct LogAdjuster {
             loop.turn.emit(.log(truncation.logLine(of: partition.id)))
             if truncation.isRefused {
                 loop.counters.truncationsRefused += 1
-                loop.post(.control(.truncationRefused(partition, work.leaderEpoch)))
+                loop.post(.control(ReplicaFault.truncationRefused(partition, work.leaderEpoch)))
                 return .refused
             }
             loop.counters.committedRecordsTruncated += UInt64(truncation.committedCount)

@@ -34,7 +34,7 @@ package final class ReplicaFetcher: PartitionObserver {
     private let peers: PeerConnections
     private let appender: FollowerAppender
     private let adjuster: LogAdjuster
-    private let skipper: UploadSkipper
+    package var skipper: (any RecordSkipper)?
     private var sessions: [SessionKey: LeaderSession] = [:]
     private var assignments: [TopicIDPartition: LeaderSession] = [:]
     /// The sessions that may have a request to send.
@@ -52,7 +52,6 @@ package final class ReplicaFetcher: PartitionObserver {
         self.peers = peers
         appender = FollowerAppender(loop: loop, writer: writer)
         adjuster = LogAdjuster(loop: loop, writer: writer)
-        skipper = UploadSkipper(loop: loop)
         writer.addObserver(self)
     }
 
@@ -62,7 +61,7 @@ package final class ReplicaFetcher: PartitionObserver {
     package func leadersChanged(_ partitions: [Partition]) {
         for partition in partitions {
             remove(partition.key)
-            skipper.forget(partition.key)
+            skipper?.forget(partition.key)
             guard let place = partition.place,
                 partition.fetcherLoop(from: place.leader, on: loop.nodeID, of: loop.broker.config.dataLoops)
                     == loop.id
@@ -247,7 +246,8 @@ package final class ReplicaFetcher: PartitionObserver {
         if loop.topology.image.remote.hasLogs, part.logStartOffset >= 0,
             part.error == .none || part.error == .offsetOutOfRange
         {
-            if skipper.shouldSkip(partition, leaderStart: part.logStartOffset, isInSync: isInSync(partition))
+            if let skipper,
+                skipper.shouldSkip(partition, leaderStart: part.logStartOffset, isInSync: isInSync(partition))
             {
                 return skipUploaded(replica, session, leaderStart: part.logStartOffset)
             }
@@ -383,7 +383,7 @@ package final class ReplicaFetcher: PartitionObserver {
     private func skipUploaded(_ replica: LeaderSession.Copy, _ session: LeaderSession, leaderStart: Offset) {
         let (partition, epoch) = (replica.partition, replica.leaderEpoch)
         session.hold(partition.key)
-        skipper.load(for: partition, leaderStart: leaderStart) { [unowned self] producers in
+        skipper?.load(for: partition, leaderStart: leaderStart) { [unowned self] producers in
             guard let current = session.copies[partition.key], current.partition === partition,
                 current.leaderEpoch == epoch
             else { return }

@@ -14,7 +14,7 @@ package final class LoopEnvironment {
     package let turn: LoopTurn
     package let timers: LoopTimers
     package let work: BackgroundWork
-    package let remote: RemoteIO
+    package let registry: LoopRegistry
     /// Does not change during one call from the host.
     package private(set) var topology: Topology
     package private(set) var routes: PeerRoutes
@@ -37,9 +37,7 @@ package final class LoopEnvironment {
         turn = LoopTurn(now: now, clock: broker.clock)
         timers = LoopTimers(now: now.instant)
         work = BackgroundWork(loop: id, turn: turn)
-        remote = RemoteIO(loop: id, broker: broker, turn: turn, work: work) { [timers] in
-            timers.schedule(at: $0, $1)
-        }
+        registry = LoopRegistry(work: work)
         topology = broker.topology.current()
         routes = PeerRoutes(topology.image, broker.config)
         random = SeededGenerator(seed: seed)
@@ -94,7 +92,7 @@ package final class LoopEnvironment {
     package func post(_ mail: Mail) { turn.emit(.post(mail)) }
 
     package func diskFailed(_ disk: BrokerDisk, _ error: DiskError) {
-        post(.control(.diskFailed(disk, error)))
+        post(.control(DiskEvent.diskFailed(disk, error)))
     }
 
     /// Whether this loop runs the shards for that partition of the coordinators' topics.

@@ -27,7 +27,7 @@ package enum PeerPurpose: Hashable {
 }
 
 /// One data loop's connections to the other brokers.
-package final class PeerConnections {
+package final class PeerConnections: LoopService {
     /// A response body. The memory is valid only during the completion.
     package struct Response {
         package let frame: UnsafeRawBufferPointer

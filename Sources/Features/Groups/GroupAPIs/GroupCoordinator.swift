@@ -27,6 +27,7 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
     private let loop: LoopEnvironment
     private let writer: PartitionWriter
     private let lags: GroupLagMonitor
+    private let feature: GroupsFeature
     /// By caller id.
     private var rebalanceWaits: [UInt64: (wait: RebalanceWait, shard: Int32, group: String)] = [:]
     private var lastCallerID: UInt64 = 0
@@ -39,10 +40,13 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
     private var offsetMemoryWarning: RepeatedLine = RepeatedLine()
     private var memberMemoryWarning: RepeatedLine = RepeatedLine()
 
-    package init(loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections) {
+    package init(
+        loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections, feature: GroupsFeature
+    ) {
+        self.feature = feature
         self.loop = loop
         self.writer = writer
-        lags = GroupLagMonitor(loop: loop, peers: peers)
+        lags = GroupLagMonitor(loop: loop, peers: peers, published: feature.lags)
     }
 
     // MARK: - For the handlers
@@ -90,7 +94,7 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
 
     package func makeMachine() -> GroupShard {
         GroupShard(
-            settings, loop.broker.offsetMemory, image: loop.topology.image, now: loop.turn.now,
+            settings, feature.offsetMemory, image: loop.topology.image, now: loop.turn.now,
             seed: loop.random.next())
     }
 
@@ -130,7 +134,7 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
             loop.turn.log(
                 .warning, "Memory limit for committed offsets reached; rejecting commits from new groups.",
                 [
-                    ("requests", "\(count)"), ("bytes", "\(loop.broker.offsetMemory.bytes)"),
+                    ("requests", "\(count)"), ("bytes", "\(feature.offsetMemory.bytes)"),
                     ("setting", "offsets.memory.max.bytes"),
                 ])
         }
@@ -160,7 +164,7 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
 
     package func publishMetrics(of machines: [GroupShard]) {
         let count = machines.reduce(0) { $0 + $1.count }
-        loop.broker.metrics.updateCoordinators(of: loop.id) { $0.groups = count }
+        feature.groupCounts.publish(count, of: loop.id)
         lags.measure(machines)
     }
 

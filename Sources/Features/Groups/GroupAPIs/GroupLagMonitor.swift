@@ -11,6 +11,7 @@ import Vocabulary
 final class GroupLagMonitor {
     private let loop: LoopEnvironment
     private let reader: LagReader
+    private let published: PerLoop<[GroupLag]>
     /// From earlier rounds. A leader that misses one round does not interrupt the series.
     private var bounds: [TopicPartition: LagReader.Bounds] = [:]
     private var times: [LagReader.Record: Timestamp] = [:]
@@ -18,7 +19,8 @@ final class GroupLagMonitor {
     private var isMeasuring: Bool = false
     private var isRoundObsolete: Bool = false
 
-    init(loop: LoopEnvironment, peers: PeerConnections) {
+    init(loop: LoopEnvironment, peers: PeerConnections, published: PerLoop<[GroupLag]>) {
+        self.published = published
         self.loop = loop
         reader = LagReader(loop: loop, peers: peers)
     }
@@ -29,17 +31,17 @@ final class GroupLagMonitor {
     func measure(_ machines: [GroupShard]) {
         if machines.isEmpty {
             // The partitions' new leaders report these groups now.
-            loop.broker.metrics.publish(groupLags: [], of: loop.id)
+            published.publish([], of: loop.id)
             isRoundObsolete = true
         }
         if isMeasuring { return }
         (isMeasuring, isRoundObsolete) = (true, false)
         var positions: [GroupPosition] = []
         for machine in machines {
-            positions += machine.committedPositions(atMost: Metrics.groupLagsMax - positions.count)
+            positions += machine.committedPositions(atMost: MetricsPage.seriesMax - positions.count)
         }
         for machine in machines {
-            positions += machine.uncommittedPositions(atMost: Metrics.groupLagsMax - positions.count)
+            positions += machine.uncommittedPositions(atMost: MetricsPage.seriesMax - positions.count)
         }
         let expired = losses.takeExpired()
         let partitions = Set((positions + expired).map(\.partition))
@@ -64,7 +66,7 @@ final class GroupLagMonitor {
             times.merge(found) { $1 }
             isMeasuring = false
             if isRoundObsolete { return }
-            loop.broker.metrics.publish(groupLags: positions.compactMap(lag), of: loop.id)
+            published.publish(positions.compactMap(lag), of: loop.id)
         }
     }
 

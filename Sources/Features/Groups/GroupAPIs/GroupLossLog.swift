@@ -27,7 +27,7 @@ struct GroupLossLog {
 
     mutating func addExpired(_ positions: [GroupPosition]) {
         if positions.isEmpty { return }
-        let kept = positions.prefix(Metrics.groupLagsMax - expired.count)
+        let kept = positions.prefix(MetricsPage.seriesMax - expired.count)
         expired += kept
         omittedCount += positions.count - kept.count
     }

@@ -6,6 +6,7 @@ import Messages
 import Metadata
 import Partitions
 import Records
+import RemoteReads
 
 import Requests
 import Vocabulary

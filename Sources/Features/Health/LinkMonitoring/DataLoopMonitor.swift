@@ -6,7 +6,7 @@ package import Requests
 package import Vocabulary
 
 /// A data loop's periodic health check. Loop 0 also probes the links and guards against stale metadata.
-package final class DataLoopMonitor {
+package final class DataLoopMonitor: LoopService {
     private let loop: LoopEnvironment
     private let connections: ClientConnections
     private let peers: PeerConnections

@@ -86,7 +86,7 @@ final class StaleMetadataGuard {
             }
         }
         for index in 0..<loop.broker.config.dataLoops {
-            loop.post(.data(.coordinatorsMoved, to: LoopID(index)))
+            loop.post(Mail(CoordinatorsMoved(), to: LoopID(index)))
         }
     }
 

@@ -214,8 +214,9 @@ final class PendingShareCall {
             let key = delivery.partition.scope.key
             outcome[key, default: PartitionOutcome()].records = delivery.records
             outcome[key]!.acquired = delivery.acquisition.ranges
-            loop.counters.shares.delivered += UInt64(
-                delivery.acquisition.ranges.reduce(0) { $0 + $1.offsets.count })
+            loop.shareMetrics.delivered.add(
+                UInt64(
+                    delivery.acquisition.ranges.reduce(0) { $0 + $1.offsets.count }))
         }
         partitions = []
         let finished = outcome

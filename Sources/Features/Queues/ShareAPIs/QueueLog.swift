@@ -14,12 +14,13 @@ struct QueueLog {
         _ events: QueueEvents, of queue: DeliveryQueue, _ scope: QueueScope, _ loop: LoopEnvironment
     ) {
         if events == QueueEvents() { return }
-        loop.counters.shares.accepted += events.accepted
-        loop.counters.shares.released += events.released
-        loop.counters.shares.rejected += events.rejected
-        loop.counters.shares.lockTimeouts += events.lockTimeouts
-        loop.counters.shares.exhausted += events.exhausted
-        loop.counters.shares.expired += events.expired
+        let metrics = loop.shareMetrics
+        metrics.accepted.add(events.accepted)
+        metrics.released.add(events.released)
+        metrics.rejected.add(events.rejected)
+        metrics.lockTimeouts.add(events.lockTimeouts)
+        metrics.exhausted.add(events.exhausted)
+        metrics.expired.add(events.expired)
         if events.expired > 0, expiredLine.occurred(at: loop.now) != nil {
             loop.turn.log(
                 .warning,

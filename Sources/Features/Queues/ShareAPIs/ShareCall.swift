@@ -50,7 +50,7 @@ struct PartitionOutcome: Sendable {
 typealias ShareOutcome = [TopicIDPartition: PartitionOutcome]
 
 /// From a connection's loop to the loop that has the group's partitions.
-enum SharePartitionsMessage: ShareMessage {
+enum SharePartitionsMessage: LoopMessage {
     case call(ShareCall, LoopCallback<ShareOutcome>)
     /// The connection has another request, so its fetch must stop waiting.
     case hurry(SessionToken)

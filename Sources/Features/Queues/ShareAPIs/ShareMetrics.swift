@@ -1,26 +1,6 @@
 package import Coordinators
 import Synchronization
 
-/// What the share partitions of one data loop have counted.
-package struct ShareCounters: Sendable {
-    package var delivered: UInt64 = 0
-    package var accepted: UInt64 = 0
-    package var released: UInt64 = 0
-    package var rejected: UInt64 = 0
-    package var lockTimeouts: UInt64 = 0
-    package var exhausted: UInt64 = 0
-    package var expired: UInt64 = 0
-    package var deadLetters: UInt64 = 0
-    package var deadLetterErrors: UInt64 = 0
-    package var malformedSchedules: UInt64 = 0
-    package var schedulesPastRetention: UInt64 = 0
-
-    package init() {}
-
-    /// The counts that can rise without a request.
-    var changes: UInt64 { released &+ lockTimeouts &+ expired &+ deadLetters &+ deadLetterErrors }
-}
-
 /// The tasks of one share group in one topic.
 package struct QueueGauges: Equatable, Sendable {
     package let group: String
@@ -46,7 +26,18 @@ package final class ShareMetrics: Sendable {
     package let memory: CoordinatorMemory = CoordinatorMemory()
     private let sessions: Atomic<Int> = Atomic(0)
     private let sessionPartitions: Atomic<Int> = Atomic(0)
-    private let gauges: Mutex<[Int: [QueueGauges]]> = Mutex([:])
+    let gauges: PerLoop<[QueueGauges]> = PerLoop()
+    let delivered: SharedCounter = SharedCounter()
+    let accepted: SharedCounter = SharedCounter()
+    let released: SharedCounter = SharedCounter()
+    let rejected: SharedCounter = SharedCounter()
+    let lockTimeouts: SharedCounter = SharedCounter()
+    let exhausted: SharedCounter = SharedCounter()
+    let expired: SharedCounter = SharedCounter()
+    let deadLetters: SharedCounter = SharedCounter()
+    let deadLetterErrors: SharedCounter = SharedCounter()
+    let malformedSchedules: SharedCounter = SharedCounter()
+    let schedulesPastRetention: SharedCounter = SharedCounter()
 
     package var sessionCount: Int { sessions.load(ordering: .relaxed) }
 
@@ -71,12 +62,60 @@ package final class ShareMetrics: Sendable {
         sessionPartitions.subtract(count, ordering: .relaxed)
     }
 
-    package func publish(_ queues: [QueueGauges], ofLoop index: Int) {
-        gauges.withLock { $0[index] = queues }
-    }
+    func add(to page: inout MetricsPage, now: Timestamp) {
+        func count(_ name: String, _ counter: SharedCounter, _ help: String) {
+            page.counter("broker_share_\(name)_total", help, counter.value)
+        }
+        count("deliveries", delivered, "Records delivered to share consumers, including redeliveries.")
+        count("accepts", accepted, "Records that share consumers accepted.")
+        count(
+            "releases", released, "Records that share consumers released, or held when their session ended.")
+        count("rejects", rejected, "Records that share consumers rejected.")
+        count("lock_timeouts", lockTimeouts, "Records whose acquisition lock expired.")
+        count("delivery_limit_reached", exhausted, "Records that used up their delivery attempts.")
+        count(
+            "expired_records", expired,
+            "Unfinished records that retention, compaction or DeleteRecords removed.")
+        count("dead_letters", deadLetters, "Dead letters written.")
+        count(
+            "dead_letter_errors", deadLetterErrors, "Failed attempts to write dead letters. They are retried."
+        )
+        count(
+            "malformed_schedules", malformedSchedules, "Records with an invalid needletail.deliver-at header."
+        )
+        count(
+            "schedules_past_retention", schedulesPastRetention,
+            "Scheduled records that are due after the topic's retention.ms.")
+        page.gauge(
+            "broker_share_sessions", "Open share sessions; limited by group.share.max.share.sessions.",
+            sessionCount)
+        page.gauge(
+            "broker_share_state_bytes",
+            "Memory held by the share coordinator; limited by share.coordinator.memory.max.bytes.",
+            memory.bytes)
 
-    package var queues: [QueueGauges] {
-        let byLoop = gauges.withLock { $0 }
-        return byLoop.keys.sorted().flatMap { byLoop[$0]! }
+        let queues = gauges.all.flatMap { $0 }
+        func perQueue(_ name: String, _ help: String, _ value: (QueueGauges) -> some Numeric) {
+            page.add(
+                .gauge, "queue_\(name)", help, by: ["group", "topic"],
+                queues.map { ([$0.group, $0.topic], value($0)) })
+        }
+        perQueue("waiting_tasks", "Tasks that wait for a share consumer.", \.waiting)
+        perQueue("scheduled_tasks", "Tasks that wait for their delivery time or retry backoff.", \.scheduled)
+        perQueue("in_flight_tasks", "Tasks that a share consumer holds.", \.inFlight)
+        perQueue(
+            "dead_letter_pending_tasks", "Failed tasks whose dead letter is not written yet.",
+            \.deadLettersPending)
+        perQueue(
+            "dead_tasks", "Tasks that were rejected or reached the delivery limit since the last reset.",
+            \.dead)
+        perQueue("expired_tasks", "Tasks that left the log unfinished since the last reset.", \.expired)
+        perQueue("oldest_waiting_seconds", "How long the oldest waiting task has waited.") {
+            Double($0.oldestWaitingTime.map { max(0, now.milliseconds - $0) } ?? 0) / 1000
+        }
     }
+}
+
+extension LoopEnvironment {
+    var shareMetrics: ShareMetrics { registry.part() }
 }

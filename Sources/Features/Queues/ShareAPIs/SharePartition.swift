@@ -259,7 +259,7 @@ final class SharePartition {
         if !fetches.isEmpty, let highWatermark = scope.partition.await(by: loop.id),
             highWatermark.value != bounds.highWatermark
         {
-            loop.post(.data(.advanced([scope.partition]), to: loop.id))
+            loop.post(Mail(LogProgress.advanced([scope.partition]), to: loop.id))
         }
     }
 

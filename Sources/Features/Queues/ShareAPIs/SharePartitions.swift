@@ -29,6 +29,8 @@ package final class SharePartitions: PartitionObserver {
         (self.loop, self.client) = (loop, client)
         services = ShareServices(loop: loop, writer: writer, peers: peers, client: client)
         writer.addObserver(self)
+        loop.registry.mailboxes.open(SharePartitionsMessage.self, receive: receive)
+        loop.registry.mailboxes.open(RetentionCheck.self) { self.retention.add($0) }
     }
 
     func rules(of group: String) -> DeliveryRules { services.rules(of: group) }
@@ -48,12 +50,11 @@ package final class SharePartitions: PartitionObserver {
 
     /// Through the mailbox even on this loop, because it may complete a request of the sender's connection.
     func send(_ message: SharePartitionsMessage, about group: String) {
-        loop.post(.data(.share(message), to: owner(of: group)))
+        loop.post(Mail(message, to: owner(of: group)))
     }
 
-    package func receive(_ message: any ShareMessage) {
-        if let check = message as? RetentionCheck { return retention.add(check) }
-        switch message as? SharePartitionsMessage {
+    private func receive(_ message: SharePartitionsMessage) {
+        switch message {
         case .call(let call, let callback): start(call) { [loop] in loop.post(callback.mail($0)) }
         case .hurry(let session): calls[session]?.hurry()
         case .disconnected(let group, let member, let session):
@@ -61,7 +62,6 @@ package final class SharePartitions: PartitionObserver {
             for partition in partitions(of: group) { partition.release(member, in: session) }
         case .expire(let group, let key, let range):
             if case .success(let partition) = partition(key, of: group) { partition.expire(range) }
-        case nil: invariantFailed("unknown share message \(type(of: message))")
         }
     }
 

@@ -24,7 +24,7 @@ package final class SchemaRegistryHandler: AnyBrokerHandler {
 
     package init(loop: LoopEnvironment, connections: ClientConnections, peers: PeerConnections) {
         (self.loop, self.connections, self.peers) = (loop, connections, peers)
-        (shared, topic) = (.of(loop.broker), SchemaTopic(loop: loop))
+        (shared, topic) = (loop.registry.part(), SchemaTopic(loop: loop))
     }
 
     package static func accesses(of request: Request, version: Int16) -> [Access] { [] }

@@ -23,9 +23,8 @@ final class SchemaSnapshot: Sendable {
 /// A broker's copy of the registry. `SchemaFollower` replaces it, and every thread reads it.
 package final class SharedSchemas: Sendable {
     let cache: ParseCache = ParseCache()
+    let metrics: SchemaMetrics = SchemaMetrics()
     private let snapshot: Mutex<SchemaSnapshot> = Mutex(SchemaSnapshot())
-
-    package static func of(_ broker: Broker) -> SharedSchemas { broker.schemaSlot.get(SharedSchemas.init) }
 
     var current: SchemaSnapshot { snapshot.withLock { $0 } }
 

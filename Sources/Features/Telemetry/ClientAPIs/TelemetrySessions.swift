@@ -26,10 +26,10 @@ final class TelemetrySession: ConnectionResource {
     func store(_ pushed: PushedMetrics) -> [DropReason: Int] {
         let lifetimeMs = instance.requested.lifetimeMs
         latency = (pushed.latencyMs, loop.now.adding(milliseconds: lifetimeMs))
-        return loop.broker.telemetry.store(pushed, from: source, lifetimeMs: lifetimeMs, at: loop.now)
+        return loop.telemetry.store(pushed, from: source, lifetimeMs: lifetimeMs, at: loop.now)
     }
 
-    func connectionClosed() { loop.broker.telemetry.disconnect(source, at: loop.now) }
+    func connectionClosed() { loop.telemetry.disconnect(source, at: loop.now) }
 }
 
 /// Matches the clients of one data loop against the subscriptions.
@@ -63,7 +63,7 @@ package final class TelemetrySessions {
         if let known = connection.client.telemetry as? TelemetrySession {
             if known.source == source, known.instance.requested == requested { return (known, connection) }
             if known.source != source || requested.prefixes.isEmpty {
-                loop.broker.telemetry.remove(known.source)
+                loop.telemetry.remove(known.source)
             }
             connection.client.telemetry = nil
         }
@@ -84,12 +84,6 @@ package final class TelemetrySessions {
     }
 }
 
-extension Broker {
-    package var telemetry: SharedTelemetry {
-        telemetrySlot.get {
-            let configs = EffectiveConfigs(
-                image: ClusterImage(), broker: config.nodeID, staticProperties: config.properties)
-            return SharedTelemetry(seriesMax: configs.number("telemetry.max.series"))
-        }
-    }
+extension LoopEnvironment {
+    fileprivate var telemetry: SharedTelemetry { registry.part() }
 }

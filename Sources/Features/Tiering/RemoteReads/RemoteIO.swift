@@ -1,8 +1,10 @@
+import BrokerRuntime
 import CommitLog
 package import Metadata
 package import Partitions
 package import Ports
 package import RemoteLog
+import Requests
 package import Vocabulary
 
 /// One loop's requests to the object store. No thread waits for them.
@@ -35,6 +37,7 @@ package final class RemoteIO {
 
     private let loop: LoopID
     private let broker: Broker
+    package let storage: RemoteStorage
     private let turn: LoopTurn
     private let work: BackgroundWork
     private let schedule: Schedule
@@ -42,8 +45,10 @@ package final class RemoteIO {
     private var lossLine: RepeatedLine = RepeatedLine()
 
     package init(
-        loop: LoopID, broker: Broker, turn: LoopTurn, work: BackgroundWork, schedule: @escaping Schedule
+        loop: LoopID, broker: Broker, storage: RemoteStorage, turn: LoopTurn, work: BackgroundWork,
+        schedule: @escaping Schedule
     ) {
+        self.storage = storage
         (self.loop, self.broker, self.turn, self.work, self.schedule) = (loop, broker, turn, work, schedule)
     }
 
@@ -57,7 +62,7 @@ package final class RemoteIO {
         decode: @escaping @Sendable (ObjectResponse) -> Result<Value, ObjectError>,
         completion: @escaping (Result<Value, ObjectError>) -> Void
     ) {
-        let (callback, remote) = (LoopCallback(on: loop, completion), broker.remote)
+        let (callback, remote) = (LoopCallback(on: loop, completion), storage)
         turn.emit(
             .object(ObjectRequest(operation, at: url, partSizes: partSizes)) { result in
                 remote.count { counters in
@@ -82,7 +87,7 @@ package final class RemoteIO {
 
     // MARK: - Cached reads
 
-    package func makeObjects() -> RemoteObjects { RemoteObjects(broker.remote.cache, now: now) }
+    package func makeObjects() -> RemoteObjects { RemoteObjects(storage.cache, now: now) }
 
     /// Calls `body` in the work pool until it does not throw `pending`, and loads what it wants in between.
     package func run<Value>(
@@ -154,7 +159,7 @@ package final class RemoteIO {
 
     private func admit(_ item: RemoteItem, waiter: LoopCallback<RemoteCache.Loaded>?) -> RemoteCache.Admission
     {
-        let (remote, isLimited) = (broker.remote, loop != .control && item.hasRecords)
+        let (remote, isLimited) = (storage, loop != .control && item.hasRecords)
         let admission = remote.cache.admit(
             item, waiter: waiter, mayDownload: !isLimited || remote.fetchRate.nextFree(after: now) == nil,
             now: now)
@@ -164,7 +169,7 @@ package final class RemoteIO {
 
     /// Gets adjacent items with one request. A corrupt one does not fail the others.
     private func download(_ items: [RemoteItem], from sources: [RemoteSource]?) {
-        let (remote, first, sizes) = (broker.remote, items[0], items.map(\.range.bytes.count))
+        let (remote, first, sizes) = (storage, items[0], items.map(\.range.bytes.count))
         let source = (sources ?? broker.topology.current().image.remote.sources).first {
             $0.history == first.name.history
         }
@@ -188,7 +193,7 @@ package final class RemoteIO {
     /// Clients see only an error code. The control loop logs its own failures.
     package func report(_ error: ObjectError) {
         guard loop != .control else { return }
-        if error.isDataLoss { broker.remote.count { $0.lostReads += 1 } }
+        if error.isDataLoss { storage.count { $0.lostReads += 1 } }
         guard let count = error.isDataLoss ? lossLine.occurred(at: now) : outageLine.occurred(at: now) else {
             return
         }
@@ -211,7 +216,6 @@ extension RemoteError {
     }
 }
 
-extension ObjectError {
-    package static let noStore: ObjectError = ObjectError(
-        .refused, "this broker needs \(TieringConfig.systemEnable)=true and \(TieringConfig.url)")
+extension LoopEnvironment {
+    package var remote: RemoteIO { registry.part() }
 }

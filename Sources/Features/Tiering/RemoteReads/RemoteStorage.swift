@@ -1,3 +1,4 @@
+import BrokerRuntime
 package import Metadata
 package import Ports
 package import RemoteLog
@@ -40,6 +41,16 @@ package final class RemoteStorage: Sendable {
     package let fetchRate: ByteRate = ByteRate()
     private let values: Mutex<Counters> = Mutex(Counters())
     private let sources: Mutex<(found: [UUID128: RemoteSource], unreadable: Set<UUID128>)> = Mutex(([:], []))
+
+    private let objectSizes: Mutex<RemoteSizes> = Mutex(RemoteSizes())
+
+    package init() {}
+
+    /// The simulator makes them small.
+    package var sizes: RemoteSizes {
+        get { objectSizes.withLock { $0 } }
+        set { objectSizes.withLock { $0 = newValue } }
+    }
 
     /// With the URL at which its objects are now.
     package func located(_ source: RemoteSource) -> RemoteSource {

@@ -1,5 +1,6 @@
 package import CommitLog
 import Metadata
+import Partitions
 import Ports
 import Records
 package import RemoteLog

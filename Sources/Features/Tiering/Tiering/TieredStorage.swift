@@ -4,15 +4,16 @@ import Metadata
 import Partitions
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// The control loop's parts for tiered storage, and the periodic check that gives them work.
-final class TieredStorage {
-    let retention: RemoteRetention
-    let cut: RestorePointCut
+final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
+    private let retention: RemoteRetention
+    private let cut: RestorePointCut
     private let loop: ControlEnvironment
     private let topics: HostedTopics
-    let fileCheck: SegmentFileCheck
+    private let fileCheck: SegmentFileCheck
     private let roles: ReplicaRoles
     private let store: StoreMonitor
     private let uploader: LogUploader
@@ -45,21 +46,21 @@ final class TieredStorage {
         leases = LeaseKeeper(loop: loop)
     }
 
-    private var isRunning: Bool { loop.configs.remote.isEnabled && loop.phase == .serving }
+    private var isRunning: Bool { loop.remoteSettings.isEnabled && loop.phase == .serving }
 
     var nextWake: Instant? { isRunning ? Instant.earliest(nextCheck, writer.nextWake) : nil }
 
     func advance() {
         for partition in roles.takeRestoring() { downloader.add(partition) }
         cut.advance()
-        guard loop.configs.remote.isConfigured, loop.phase == .serving else { return }
+        guard loop.remoteSettings.isConfigured, loop.phase == .serving else { return }
         if isRunning {
             if loop.now >= nextCheck { check() }
             writer.advance()
         }
         let now = loop.turn.now.timestamp
         enabledAt = enabledAt ?? now
-        loop.broker.remote.count {
+        loop.remote.storage.count {
             ($0.downloadProblem, $0.deletionProblem) = (downloader.problem, collector.problem)
             ($0.backfillProblem, $0.missingSource) = (
                 backfiller.problem ?? fileCheck.problem, sources.missing
@@ -68,7 +69,7 @@ final class TieredStorage {
                 0,
                 now.milliseconds - (loop.image.remote.schedule.completeTime ?? enabledAt ?? now).milliseconds)
             ($0.uploadIntervalMs, $0.restoringPartitions) = (
-                loop.configs.remote.uploadIntervalMs, downloader.count
+                loop.remoteSettings.uploadIntervalMs, downloader.count
             )
         }
     }
@@ -88,7 +89,7 @@ final class TieredStorage {
 
     private func remoteLogChanged(of partition: Partition) {
         let start = partition.tier.logStart
-        roles.updateRemoteLog(of: partition)
+        updateRemoteLog(of: partition)
         if loop.image.remote[partition.key]?.start == start, partition.tier.logStart > start {
             loop.log(
                 .warning,
@@ -100,6 +101,35 @@ final class TieredStorage {
         loop.upkeep.requestRetention(in: partition)
     }
 
+    // MARK: - RemoteTier
+
+    func updateRemoteLog(of partition: Partition) {
+        guard let log = loop.image.remote[partition.key] else { return }
+        // After tiered storage was switched off, an old backup must not keep a replica from leading.
+        let isAbandoned =
+            !loop.remoteSettings.isEnabled && log.manifest?.isBackup == true
+            && partition.logEnd >= log.restoredEnd
+        partition.tier.update(isAbandoned ? nil : log)
+    }
+
+    func trim(_ partition: Partition, to start: Offset) { retention.trim(partition, to: start) }
+
+    func holdDeletion(in partition: Partition, until deadline: Instant) -> (() -> Bool)? {
+        cut.holdDeletion(in: partition, until: deadline)
+    }
+
+    func hasCheckedSegments(of partition: Partition) -> Bool { fileCheck.hasPassed(partition) }
+
+    func readBatch(of partition: Partition, at offset: Offset, completion: @escaping ([UInt8]) -> Void) {
+        guard let manifest = partition.tier.log?.manifest else { return completion([]) }
+        loop.remote.run { objects throws(RemoteError) in
+            try RemoteReader(RemoteIndex(partition.key, manifest, objects), bound: manifest.end)
+                .batches(from: offset, maxBytes: 1).bytes
+        } completion: {
+            completion((try? $0.get()) ?? [])
+        }
+    }
+
     func localRetentionBlocked(in partition: Partition, upTo end: Offset) {
         guard partition.isLed, let config = topics[partition.topicID]?.config.log else { return }
         uploader.check(partition, dueEnd: end)
@@ -107,7 +137,7 @@ final class TieredStorage {
     }
 
     private func check() {
-        nextCheck = loop.now.adding(milliseconds: loop.configs.remote.taskIntervalMs)
+        nextCheck = loop.now.adding(milliseconds: loop.remoteSettings.taskIntervalMs)
         store.checkIfDue()
         sources.check()
         uploader.forgetFormerPartitions()
@@ -128,7 +158,7 @@ final class TieredStorage {
                 if topic.config.log.tiering?.uploads == true { totals.lag += partition.tier.lagBytes }
             }
         }
-        loop.broker.remote.count { ($0.remoteBytes, $0.remoteSegments, $0.lagBytes) = totals }
+        loop.remote.storage.count { ($0.remoteBytes, $0.remoteSegments, $0.lagBytes) = totals }
         backfiller.check(downloading)
         fileCheck.check(downloading)
         guard loop.image.restorePointWriter == loop.nodeID, sources.areLocated else { return }

@@ -6,18 +6,13 @@ import Ports
 import Requests
 import Vocabulary
 
-extension [DescribeClusterResponse.TieringProblem] {
+extension TieringFeature {
     /// For `cluster status`. All brokers word a problem of the whole cluster alike.
-    @_optimize(none)
-    init(of loop: LoopEnvironment) {
-        self = []
-        func add(_ code: String, _ message: String) {
-            var problem = DescribeClusterResponse.TieringProblem()
-            (problem.code, problem.message) = (code, message)
-            append(problem)
-        }
+    package func problems(on loop: LoopEnvironment) -> [StatusProblem] {
+        var problems: [StatusProblem] = []
+        func add(_ code: String, _ message: String) { problems.append((code, message)) }
         let (image, counters, broker) = (
-            loop.topology.image, loop.broker.remote.counters, "Broker \(loop.nodeID)"
+            loop.topology.image, storage.counters, "Broker \(loop.nodeID)"
         )
         if !loop.configs.hasRemoteStorage,
             let topic = image.remote.uploadedPartitions.first.flatMap({ image.topic($0.topic) })
@@ -33,11 +28,6 @@ extension [DescribeClusterResponse.TieringProblem] {
         }
         if let problem = counters.downloadProblem {
             add("stalled_download", "\(broker) cannot restore \(problem).")
-        }
-        for (topic, part) in loop.broker.metrics.schemas.current.unenforced.sorted(by: { $0.key < $1.key })
-            .prefix(20)
-        {
-            add("unenforced_schema", "Topic \(topic) validates payloads, but cannot check \(part).")
         }
         if let problem = counters.deletionProblem {
             add("undeleted_objects", "\(broker) cannot delete unused objects: \(problem).")
@@ -72,5 +62,6 @@ extension [DescribeClusterResponse.TieringProblem] {
                 "The restore point lacks the newest records of \(shortfall.names.joined(separator: ", "))\(more > 0 ? " and \(more) more partitions" : "")."
             )
         }
+        return problems
     }
 }

@@ -3,12 +3,13 @@ import CommitLog
 import Metadata
 import Partitions
 import RemoteLog
+import RemoteReads
 import Requests
 import Vocabulary
 
 /// Gives a new or repaired follower the producer state of the records that its leader has only in the bucket. With
 /// `follower.fetch.last.tiered.offset.enable`, it begins after all uploaded records (KIP-1023).
-final class UploadSkipper {
+final class UploadSkipper: RecordSkipper {
     /// After that, the follower copies the leader's local log instead.
     private static let waitMaxMs: Int64 = 3000
     private static let pollMs: Int64 = 50

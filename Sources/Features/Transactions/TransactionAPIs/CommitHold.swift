@@ -9,6 +9,13 @@ import Vocabulary
 package final class CommitHold {
     typealias Shard = TransactionCoordinator.Shard
 
+    package enum Request: LoopMessage {
+        /// The callback receives the number of transaction shards that have no commit in progress.
+        case holdCommits(LoopCallback<Int>)
+        /// The callback receives whether every commit since `holdCommits` was held back.
+        case releaseCommits(LoopCallback<Bool>)
+    }
+
     /// After that the restore point fails, and the commits continue.
     private static let holdMaxMs: Int64 = 2000
     private static let drainMaxMs: Int64 = 1000
@@ -29,7 +36,14 @@ package final class CommitHold {
         (self.loop, self.runtime, self.markers) = (loop, runtime, markers)
     }
 
-    package func begin(_ callback: LoopCallback<Int>) {
+    func handle(_ request: Request) {
+        switch request {
+        case .holdCommits(let callback): begin(callback)
+        case .releaseCommits(let callback): loop.post(callback.mail(end()))
+        }
+    }
+
+    private func begin(_ callback: LoopCallback<Int>) {
         _ = end()
         shards = runtime.loadedShards().shards
         hadShards = !shards.isEmpty
@@ -65,7 +79,7 @@ package final class CommitHold {
     }
 
     /// - Returns: false if the hold had timed out, or a shard was reloaded without it.
-    package func end() -> Bool {
+    private func end() -> Bool {
         let isIntact = (timeout != nil || !hadShards) && shards.allSatisfy(runtime.isCurrent)
         loop.timers.cancel(timeout.take())
         shards = []

@@ -3,6 +3,18 @@ import Metadata
 import Partitions
 import Vocabulary
 
+enum ProducerIDRequest: LoopMessage {
+    /// One id, for an idempotent producer. Nil: the controller is unavailable.
+    case nextProducerID(LoopCallback<Int64?>)
+    /// A `ProducerIDBlock`, for the transaction coordinator on that data loop.
+    case producerIDsWanted(LoopID)
+}
+
+struct ProducerIDBlock: LoopMessage {
+    /// Empty if the controller is unavailable.
+    let ids: Range<Int64>
+}
+
 /// Hands out producer ids, which it gets from the controller in blocks.
 final class ProducerIDAllocator {
     private let loop: ControlEnvironment
@@ -16,16 +28,15 @@ final class ProducerIDAllocator {
         self.controller = controller
     }
 
-    /// One id, for an idempotent producer.
-    func next(_ callback: LoopCallback<Int64?>) {
-        if loop.image.hasLeftBehind(producerIDs: block) { block = 0..<0 }
-        waiting.append(callback)
-        serveWaiting()
-    }
-
-    /// A whole block, for the transaction coordinator on a data loop.
-    func allocateBlock(for id: LoopID) {
-        requestBlock { [loop] in loop.post(.data(.producerIDs($0), to: id)) }
+    func handle(_ request: ProducerIDRequest) {
+        switch request {
+        case .nextProducerID(let callback):
+            if loop.image.hasLeftBehind(producerIDs: block) { block = 0..<0 }
+            waiting.append(callback)
+            serveWaiting()
+        case .producerIDsWanted(let id):
+            requestBlock { [loop] in loop.post(Mail(ProducerIDBlock(ids: $0), to: id)) }
+        }
     }
 
     private func serveWaiting() {

@@ -34,6 +34,7 @@ package final class TransactionCoordinator: CoordinatorDelegate {
     private let loop: LoopEnvironment
     private let writer: PartitionWriter
     private let peers: PeerConnections
+    private let feature: TransactionsFeature
     private unowned let dispatcher: RequestDispatcher
     private lazy var markers: MarkerSender = MarkerSender(
         loop: loop, peers: peers, dispatcher: dispatcher, runtime: runtime)
@@ -49,8 +50,10 @@ package final class TransactionCoordinator: CoordinatorDelegate {
     private var memoryWarning: RepeatedLine = RepeatedLine()
 
     package init(
-        loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections, dispatcher: RequestDispatcher
+        loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections, dispatcher: RequestDispatcher,
+        feature: TransactionsFeature
     ) {
+        self.feature = feature
         self.loop = loop
         self.writer = writer
         self.peers = peers
@@ -127,7 +130,7 @@ package final class TransactionCoordinator: CoordinatorDelegate {
 
     package func makeMachine() -> TransactionShard {
         TransactionShard(
-            settings, producerIDs, loop.broker.transactionMemory, image: loop.topology.image,
+            settings, producerIDs, feature.memory, image: loop.topology.image,
             now: loop.turn.now)
     }
 
@@ -157,20 +160,20 @@ package final class TransactionCoordinator: CoordinatorDelegate {
         if !machine.transactions.isEmpty { needsProducerIDs = true }
         if needsProducerIDs, producerIDs.count < Self.producerIDsMin, !isRequestingProducerIDs {
             isRequestingProducerIDs = true
-            loop.post(.control(.producerIDsWanted(loop.id)))
+            loop.post(.control(ProducerIDRequest.producerIDsWanted(loop.id)))
         }
         if machine.takeRefusedForMemory(), let count = memoryWarning.occurred(at: loop.now) {
             loop.turn.log(
                 .warning,
                 "Memory limit for transactional ids reached; producers retry until idle ids expire.",
                 [
-                    ("requests", "\(count)"), ("bytes", "\(loop.broker.transactionMemory.bytes)"),
+                    ("requests", "\(count)"), ("bytes", "\(feature.memory.bytes)"),
                     ("setting", "transactional.id.expiration.ms"),
                 ])
         }
         let (commits, aborts) = machine.takeDecided()
-        loop.counters.transactionsCommitted += commits
-        loop.counters.transactionsAborted += aborts
+        feature.committed.add(commits)
+        feature.aborted.add(aborts)
         let (endings, timedOut) = (
             commitHold.filter(machine.takeEndings(), of: shard), machine.takeTimedOut()
         )
@@ -183,7 +186,7 @@ package final class TransactionCoordinator: CoordinatorDelegate {
     }
 
     private func logTimeout(of id: String, _ transaction: Transaction) {
-        loop.counters.transactionsTimedOut += 1
+        feature.timedOut.add(1)
         loop.turn.log(
             .info, "Aborted a transaction that exceeded its producer's transaction.timeout.ms.",
             [
@@ -224,9 +227,8 @@ package final class TransactionCoordinator: CoordinatorDelegate {
     }
 
     package func publishMetrics(of machines: [TransactionShard]) {
-        loop.broker.metrics.updateCoordinators(of: loop.id) { counters in
-            counters.transactionalIDs = machines.reduce(0) { $0 + $1.transactions.count }
-            counters.openTransactions = machines.reduce(0) { $0 + $1.openCount }
-        }
+        feature.counts.publish(
+            (machines.reduce(0) { $0 + $1.transactions.count }, machines.reduce(0) { $0 + $1.openCount }),
+            of: loop.id)
     }
 }

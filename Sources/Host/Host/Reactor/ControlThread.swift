@@ -12,7 +12,7 @@ struct ControlThread {
     let isStopping: @Sendable () -> Bool
 
     func run() {
-        var inbox: [ControlMessage] = []
+        var inbox: [any LoopMessage] = []
         // The start has left effects: log lines, syncs. They do not wait for the first message.
         var wake: Instant? = SystemClock.instant()
         while !isStopping() {

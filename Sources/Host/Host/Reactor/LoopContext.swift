@@ -38,9 +38,9 @@ final class LoopContext: Sendable {
     let limits: ConnectionLimits
     let memory: RequestMemory
     /// The data loops'.
-    let mailboxes: [Mailbox<HostMessage<DataMessage>>]
-    let quorum: Mailbox<HostMessage<QuorumMessage>>
-    let control: Mailbox<ControlMessage>
+    let mailboxes: [Mailbox<HostMessage>]
+    let quorum: Mailbox<HostMessage>
+    let control: Mailbox<any LoopMessage>
     let syncPools: [ObjectIdentifier: SyncPool<SyncRequest>]
     let pools: DirectoryPools
     let resolverPool: ResolverPool
@@ -83,14 +83,14 @@ final class LoopContext: Sendable {
     }
 
     private static func post(
-        to mailboxes: [Mailbox<HostMessage<DataMessage>>], _ control: Mailbox<ControlMessage>,
-        _ quorum: Mailbox<HostMessage<QuorumMessage>>
+        to mailboxes: [Mailbox<HostMessage>], _ control: Mailbox<any LoopMessage>,
+        _ quorum: Mailbox<HostMessage>
     ) -> @Sendable (Mail) -> Void {
         { mail in
-            switch mail {
-            case .data(let message, let loop): mailboxes[loop.index].post(.broker(message))
-            case .control(let message): control.post(message)
-            case .quorum(let message): quorum.post(.broker(message))
+            switch mail.loop {
+            case .control: control.post(mail.message)
+            case .quorum: quorum.post(.broker(mail.message))
+            default: mailboxes[mail.loop.index].post(.broker(mail.message))
             }
         }
     }
@@ -111,8 +111,8 @@ final class LoopContext: Sendable {
         }
         for effect in effects {
             switch effect {
-            case .post(.data(let message, let loop)):
-                if mailboxes[loop.index].enqueue(.broker(message)) { loopsToWake |= loop.bit }
+            case .post(let mail) where mail.loop.index >= 0:
+                if mailboxes[mail.loop.index].enqueue(.broker(mail.message)) { loopsToWake |= mail.loop.bit }
             case .post(let mail): post(mail)
             case .log(let line): logger.log(line)
             case .work(let request): pools.run(request)

@@ -5,8 +5,6 @@ package import Vocabulary
 /// What a data loop or the quorum loop runs: the broker's side of its connections. Tests have small ones of
 /// their own.
 package protocol LoopLogic: AnyObject, SendableMetatype {
-    /// What it is told by other loops and the host's pools.
-    associatedtype Message: LoopMessage
     func open(listener: String, peer: String, now: Moment) -> BrokerConnection
     /// Whether the host may keep the bytes of a frame that announces that length, until it is whole. If not,
     /// `received` gets what is there at once, four bytes at least: to refuse it, or to take it for something
@@ -18,7 +16,7 @@ package protocol LoopLogic: AnyObject, SendableMetatype {
     /// Called instead of `closed` when a connection moves to its `targetLoop`, whose `adopt` receives the result.
     func release(_ connection: BrokerConnection) -> RequestOrigin
     func adopt(_ origin: RequestOrigin, peer: String, now: Moment) -> BrokerConnection
-    func deliver(_ message: Message, now: Moment)
+    func deliver(_ message: any LoopMessage, now: Moment)
     func advance(to now: Moment) -> Instant?
     func takeDirty() -> [BrokerConnection]
     func takeOutbound() -> [LoopEffect]
@@ -54,7 +52,7 @@ extension LoopLogic {
 
 /// What the control loop's thread runs.
 package protocol ControlLogic: AnyObject {
-    func deliver(_ message: ControlMessage, now: Moment)
+    func deliver(_ message: any LoopMessage, now: Moment)
     func advance(to now: Moment) -> Instant?
     func takeOutbound() -> [LoopEffect]
     /// The last call: make everything durable and mark the shutdown clean. May block.
@@ -62,8 +60,8 @@ package protocol ControlLogic: AnyObject {
 }
 
 /// What comes to the mailbox of a data loop or of the quorum loop.
-enum HostMessage<Message: Sendable>: Sendable {
-    case broker(Message)
+enum HostMessage: Sendable {
+    case broker(any LoopMessage)
     /// A connection that loop 0 accepted for this loop.
     case adopt(descriptor: Int32, listener: OpenListener, peer: String, port: UInt16)
     case moved(MovedConnection)

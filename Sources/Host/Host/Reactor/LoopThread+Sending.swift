@@ -271,7 +271,7 @@ extension LoopThread {
                 "position": "\(region.position)",
                 "error": "\(error.map { "\($0)" } ?? "unexpected end of file")",
             ])
-        context.post(.control(.segmentUnreadable(region.disk, region.file)))
+        context.post(.control(ReplicaFault.segmentUnreadable(region.disk, region.file)))
         return .gone
     }
 }

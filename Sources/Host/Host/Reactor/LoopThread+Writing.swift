@@ -18,7 +18,7 @@ extension LoopThread {
     func writesEnded() {
         writes?.takeEnded { request, isDone in
             if isDone {
-                logic.deliver(.synced([SyncOutcome(owner: request.owner, error: nil)]), now: now)
+                logic.deliver(SyncsDone([SyncOutcome(owner: request.owner, error: nil)]), now: now)
             } else {
                 // As the pool does it, an error has its reason too.
                 context.sync(request)

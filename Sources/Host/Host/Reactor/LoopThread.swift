@@ -17,7 +17,7 @@ import Vocabulary
 final class LoopThread<Logic: LoopLogic> {
     let id: LoopID
     let context: LoopContext
-    let mailbox: Mailbox<HostMessage<Logic.Message>>
+    let mailbox: Mailbox<HostMessage>
     let logic: Logic
     let settings: ReactorSettings
     let epoll: Int32
@@ -39,7 +39,7 @@ final class LoopThread<Logic: LoopLogic> {
     var hasNoWrites = false
     private let watched: LoopWatchdog.Loop
     private var idle: IdleWheel
-    private var inbox: [HostMessage<Logic.Message>] = []
+    private var inbox: [HostMessage] = []
     private var finishBy: Instant?
     private var lastTrim: Instant
     var nextLook: Instant
@@ -56,7 +56,7 @@ final class LoopThread<Logic: LoopLogic> {
 
     @_optimize(none)
     init(
-        id: LoopID, context: LoopContext, mailbox: Mailbox<HostMessage<Logic.Message>>, logic: Logic,
+        id: LoopID, context: LoopContext, mailbox: Mailbox<HostMessage>, logic: Logic,
         listeners: [OpenListener]
     ) {
         self.id = id

@@ -14,10 +14,10 @@ extension QuorumLoop: LoopLogic {}
 /// The loop threads are generic, and are only specialized when this module starts them.
 extension Reactor {
     /// - Returns: false if shutdown has already begun.
-    package func startDataLoops(of broker: Broker) -> Bool {
+    package func startDataLoops(of features: Features) -> Bool {
         startLoops { id in
             var generator = SystemRandomNumberGenerator()
-            return DataLoop(id: id, broker: broker, now: SystemClock.now(), seed: generator.next())
+            return DataLoop(id: id, features: features, now: SystemClock.now(), seed: generator.next())
         }
     }
 

@@ -101,8 +101,7 @@ package final class Reactor: Sendable {
 
     /// Starts the quorum loop. Its logic is made on its thread, and stays there; nil when it could not be made:
     /// then its listeners are left open.
-    func startQuorum<Logic: LoopLogic>(_ make: @escaping @Sendable () -> Logic?)
-    where Logic.Message == QuorumMessage {
+    func startQuorum<Logic: LoopLogic>(_ make: @escaping @Sendable () -> Logic?) {
         let thread = HostThread("quorum") { [self] in
             guard let logic = make() else { return }
             LoopThread(
@@ -115,8 +114,7 @@ package final class Reactor: Sendable {
     /// Starts the data loops; each one's logic is made on its thread. From here on connections are accepted.
     /// - Returns: false when the loops were to finish before: then none is started.
     @discardableResult
-    func startLoops<Logic: LoopLogic>(_ make: @escaping @Sendable (LoopID) -> Logic) -> Bool
-    where Logic.Message == DataMessage {
+    func startLoops<Logic: LoopLogic>(_ make: @escaping @Sendable (LoopID) -> Logic) -> Bool {
         loops.withLock { loops in
             guard case .notStarted = loops else { return false }
             let threads = (0..<context.settings.dataLoops).map { index in
@@ -155,7 +153,7 @@ package final class Reactor: Sendable {
     /// A loop may have exited before a new or moved connection reached it.
     @_optimize(none)
     private func closeUndeliveredConnections() {
-        var messages: [HostMessage<DataMessage>] = []
+        var messages: [HostMessage] = []
         for mailbox in context.mailboxes {
             mailbox.take(into: &messages)
             for message in messages {

@@ -14,13 +14,10 @@ import Vocabulary
 
 /// What HTTP answers.
 enum Console {
-    /// More would be too much for whoever collects the numbers.
-    private static let partitionsMax = 10_000
-
     static func routes(
-        _ broker: Broker, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState, access: HTTPAccess
+        _ features: Features, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState, access: HTTPAccess
     ) -> HTTPServer.Respond {
-        { request, answer in
+        { [broker = features.broker] request, answer in
             switch access.decide(request) {
             case .refused(let refusal): return answer(refusal)
             case .allowed(let principal) where request.isPost:
@@ -31,7 +28,7 @@ enum Console {
             case .allowed: break
             }
             switch request.path {
-            case "/metrics": answer(metrics(broker, reactor, limits, state))
+            case "/metrics": answer(metrics(features, reactor, limits, state))
             case "/health": answer(health(broker, state, showsCluster: access.mayDescribe(request)))
             case "/ready": answer(readiness(broker, reactor, state).response)
             default: answer(nil)
@@ -48,39 +45,12 @@ enum Console {
     }
 
     static func metrics(
-        _ broker: Broker, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState
+        _ features: Features, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState
     ) -> HTTPServer.Answer {
-        var process = ProcessNumbers()
-        let image = broker.topology.current().image
-        process.metadataVersion = image.clusterID == nil ? 0 : image.metadataVersion.rawValue
-        process.isReady = readiness(broker, reactor, state).isReady
-        process.faults = broker.faults(at: SystemClock.instant())
-        process.connections = limits.count
-        process.transport = reactor.transportNumbers
-        process.denials = broker.config.authorizer?.denials.count ?? 0
-        process.throttled = broker.quotas.throttled
-        process.topicTraffic = broker.metrics.topicTraffic.series(in: broker.topology.current())
-        process.clientTraffic = broker.metrics.clientTraffic.series(now: SystemClock.instant())
-        process.telemetry = broker.telemetry.snapshot(at: SystemClock.instant())
-        process.now = broker.clock.corrected(SystemClock.now()).timestamp
-        process.requestBytes = reactor.requestBytes
-        process.disks = broker.disks.map { disk in
-            let space = try? disk.disk.space()
-            return ProcessNumbers.Disk(
-                name: disk.disk.name, isOnline: disk.standing != .offline,
-                availableBytes: space?.available ?? 0, sizeBytes: space?.total ?? 0,
-                journalSyncs: disk.journal == nil ? nil : disk.journalSyncs.totals)
-        }
-        process.unresolvedTails = broker.disks.reduce(0) { $0 + $1.unresolvedTails.count }
-        process.openDescriptors = openDescriptors()
-        process.openDescriptorsMax = Int(nt_raise_descriptor_limit())
-        process.residentBytes = residentBytes()
-        process.cpuNanoseconds = UInt64(nt_process_cpu_nanoseconds())
-        process.uptimeNanoseconds = SystemClock.instant() - state.started
-        return HTTPServer.Answer(
-            status: 200, contentType: "text/plain; version=0.0.4; charset=utf-8",
-            body: PrometheusText.render(
-                broker.metrics, process: process, partitions: broker.topology.current().ledPartitions(atMost: partitionsMax)))
+        let scrape = Scrape(
+            isReady: readiness(features.broker, reactor, state).isReady, connections: limits.count, requestBytes: reactor.requestBytes,
+            uptimeNanoseconds: SystemClock.instant() - state.started, transport: reactor.transportNumbers)
+        return HTTPServer.Answer(status: 200, contentType: MetricsPage.contentType, body: scrape.page(of: features).text)
     }
 
     /// 200 while the broker answers and some log directory can be written, else 503; why, in JSON. A broker without a quorum serves its
@@ -130,7 +100,7 @@ enum Console {
         reactor.post(message)
     }
 
-    private static func openDescriptors() -> Int {
+    static func openDescriptors() -> Int {
         guard let stream = opendir("/proc/self/fd") else { return 0 }
         defer { closedir(stream) }
         var count = -3  // The directory itself, `.` and `..`.

@@ -25,7 +25,7 @@ struct ZnodeViews {
             copy.withLock { $0 = znodes }
             copy.wakeAll()
         }
-        call.host.reactor.post(.quorum(.znodes(receive)))
+        call.host.reactor.post(.quorum(ZnodeAccess.znodes(receive)))
         guard let znodes = copy.wait(by: SystemClock.instant().adding(milliseconds: 5000), { $0 }) else {
             throw APIError(
                 503, "NOT_READY", "The broker's quorum loop does not respond. GET /ready has the reason.")

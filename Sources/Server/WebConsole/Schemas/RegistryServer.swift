@@ -20,7 +20,9 @@ package final class RegistryServer: Sendable {
     private let requests: HandlerPool
 
     private init(_ host: ConsoleHost) {
-        (self.host, schemas, connections) = (host, .of(host.broker), ConnectionPool(host))
+        (self.host, schemas, connections) = (
+            host, host.features[SchemasFeature.self].shared, ConnectionPool(host)
+        )
         requests = HandlerPool("http-schemas", threadsMax: 32, queuedMax: host.connectionsMax)
     }
 

@@ -19,7 +19,8 @@ struct AuthorizationTests {
     ]
 
     @Test func `every served API has a row`() {
-        let missing = Set(APITable.served.map(\.key)).subtracting(Self.rules.map(\.api.rawValue))
+        let missing = Set(Features.types.flatMap { $0.apis }.map(\.served).map(\.key)).subtracting(
+            Self.rules.map(\.api.rawValue))
         #expect(missing.isEmpty, "Add an AccessRule for \(missing.compactMap { ApiKey(rawValue: $0) }).")
     }
 

@@ -20,11 +20,11 @@ struct ControllerChangeTests {
 
     /// Passes the request to the control loop, and withholds its command from the quorum.
     private func interceptCommand() throws -> UInt64 {
-        for case .post(.control(let message)) in harness.loop.takeOutbound() {
+        for message in harness.loop.takeOutbound().messages(RoutedRequest.self) {
             harness.control.deliver(message, now: harness.now)
         }
         var command: UInt64?
-        for case .post(.quorum(.request(.command(let id, _)))) in harness.control.takeOutbound() {
+        for case .command(let id, _) in harness.control.takeOutbound().messages(QuorumRequest.self) {
             command = id
         }
         return try #require(command)
@@ -32,7 +32,7 @@ struct ControllerChangeTests {
 
     private func failCommand() throws {
         let news = QuorumNews.commandEnded(id: try interceptCommand(), .failure(QuorumNews.noLeader))
-        harness.control.deliver(.quorum(news), now: harness.now)
+        harness.control.deliver(news, now: harness.now)
         harness.settle()
     }
 

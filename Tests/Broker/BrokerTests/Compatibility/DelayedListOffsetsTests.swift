@@ -31,7 +31,7 @@ struct DelayedListOffsetsTests {
 
     private func completeOneSync() {
         let outcome = SyncOutcome(owner: harness.heldSyncs.removeFirst().owner, error: nil)
-        harness.loops[0].deliver(.synced([outcome]), now: harness.now)
+        harness.loops[0].deliver(SyncsDone([outcome]), now: harness.now)
         harness.settle()
     }
 
@@ -110,7 +110,7 @@ struct DelayedListOffsetsTests {
             code == .kafkaStorageError
             ? partition.takeOffline("failed").wake : try assign(leader: 2, isr: [2])
         #expect(loops == LoopID(1).bit)
-        harness.loops[1].deliver(.advanced([partition]), now: harness.now)
+        harness.loops[1].deliver(LogProgress.advanced([partition]), now: harness.now)
         let response = try harness.answer(to: ListOffsetsRequest.self, from: reader)
         #expect(response?.topics[0].partitions[0].errorCode == code.rawValue)
     }

@@ -77,7 +77,7 @@ struct IdleReplicaTests {
         for partition in partitions { _ = partition.become(followed, on: 1) }
         let fetcher = follower.loops[0].services.fetcher
         brokers.down = [1]
-        follower.loops[0].deliver(.follow(partitions), now: follower.now)
+        follower.loops[0].deliver(FollowerTask.follow(partitions), now: follower.now)
         follower.settle()
         for _ in 0..<20 { brokers.advance(milliseconds: 500) }
         #expect(brokers.dialCount > 5 && fetcher.requestedPartitions == 300)

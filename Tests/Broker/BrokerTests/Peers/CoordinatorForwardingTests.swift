@@ -120,7 +120,7 @@ struct CoordinatorForwardingTests {
 
     /// For each broker, how many requests its control loop has received.
     private var controlRequests: [Int] {
-        cluster.harnesses.map { $0.control.count { if case .request = $0 { true } else { false } } }
+        cluster.harnesses.map { $0.control.count { $0 is RoutedRequest } }
     }
 
     @Test func `log directory requests for a fenced broker do not run on another`() throws {

@@ -91,7 +91,7 @@ final class QuorumHarness {
                 #expect(throws: Never.self) {
                     for target in request.targets { try request.disk.sync(target) }
                 }
-                loop.deliver(.synced([SyncOutcome(owner: request.owner, error: nil)]), now: now)
+                loop.deliver(SyncsDone([SyncOutcome(owner: request.owner, error: nil)]), now: now)
             case .dial(let dial):
                 guard let peer = loops[Int(dial.port)], peer.member.failureReason == nil else {
                     loop.dialFailed(dial.token, DialFailure("down"), now: now)
@@ -101,7 +101,8 @@ final class QuorumHarness {
                 let near: Socket = (broker, dialed)
                 let far: Socket = (Int(dial.port), peer.open(listener: "CONTROLLER", peer: "b", now: now))
                 streams += [(near, far), (far, near)]
-            case .post(.control(.quorum(.adminEnded(_, let result)))): adminResults.append(result)
+            case .post(let mail):
+                if case QuorumNews.adminEnded(_, let result) = mail.message { adminResults.append(result) }
             default: break
             }
         }

@@ -60,7 +60,7 @@ final class ReplicaHarness {
                 switch effect {
                 case .sync(let request):
                     for target in request.targets { try! request.disk.sync(target) }
-                    quorum.deliver(.synced([SyncOutcome(owner: request.owner, error: nil)]), now: now)
+                    quorum.deliver(SyncsDone([SyncOutcome(owner: request.owner, error: nil)]), now: now)
                 case .log(let line): lines.append(line)
                 default: break
                 }

@@ -182,7 +182,7 @@ struct QuotaTests {
                 if version == api.versions.upperBound { #expect(isSet == (field != nil), "\(Request.self)") }
             }
         }
-        for api in APITable.served where ![0, 1, 18].contains(api.key) {
+        for api in Features.types.flatMap { $0.apis }.map(\.served) where ![0, 1, 18].contains(api.key) {
             let request = try #require(MessageCatalog.requests.first { $0.apiKey == api.key })
             try check(request, api)
         }

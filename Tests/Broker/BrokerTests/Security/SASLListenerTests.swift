@@ -77,7 +77,10 @@ struct SASLListenerTests {
         #expect(try isServed(peer, by: harness))
     }
 
-    @Test(arguments: APITable.served.map(\.key).filter { ![17, 18].contains($0) })
+    @Test(
+        arguments: Features.types.flatMap { $0.apis }.map(\.served).map(\.key).filter {
+            ![17, 18].contains($0)
+        })
     func `no other API is accepted before authentication`(apiKey: Int16) throws {
         let harness = harness()
         let peer = harness.connect()

@@ -49,8 +49,9 @@ final class BrokerHarness {
         config.endpoints = [.init(listener: "PLAINTEXT", host: "broker.example", port: 9092)]
         change(&config)
         self.config = config
-        (broker, quorum, control) = try Self.start(config, disks, journals, now, seed)
-        loop = DataLoop(id: LoopID(0), broker: broker, now: now, seed: 1)
+        let features: Features
+        (broker, features, quorum, control) = try Self.start(config, disks, journals, now, seed)
+        loop = DataLoop(id: LoopID(0), features: features, now: now, seed: 1)
         peer = LoopHarness.Peer(
             loop: loop, connection: loop.open(listener: "PLAINTEXT", peer: "10.0.0.1", now: now))
         settle()
@@ -64,14 +65,14 @@ final class BrokerHarness {
 
     private static func start(
         _ config: BrokerConfig, _ disks: [SimulatedDisk], _ journals: [SimulatedDisk], _ now: Moment, _ seed: UInt64
-    ) throws -> (Broker, QuorumLoop, ControlLoop) {
+    ) throws -> (Broker, Features, QuorumLoop, ControlLoop) {
         var random = SeededGenerator(seed: seed)
         let start = try BrokerStart(config: config, disks: disks, journals: journals, random: &random, seed: random.next())
         let quorum = try start.quorumLoop(now: now)
         let control = start.controlLoop(now: now) { count, body in
             for index in (0..<count).reversed() { body(index) }
         }
-        return (start.broker, quorum, control)
+        return (start.broker, start.features, quorum, control)
     }
 
     // MARK: - Life
@@ -87,8 +88,9 @@ final class BrokerHarness {
         lines = []
         heldSyncs = []
         heldWork = []
-        (broker, quorum, control) = try Self.start(config, disks, journals, now, seed)
-        loop = DataLoop(id: LoopID(0), broker: broker, now: now, seed: 1)
+        let features: Features
+        (broker, features, quorum, control) = try Self.start(config, disks, journals, now, seed)
+        loop = DataLoop(id: LoopID(0), features: features, now: now, seed: 1)
         peer = LoopHarness.Peer(
             loop: loop, connection: loop.open(listener: "PLAINTEXT", peer: "10.0.0.1", now: now))
         settle()
@@ -191,9 +193,9 @@ final class BrokerHarness {
 
     private func carryOut(_ effect: LoopEffect) {
         switch effect {
-        case .post(.control(let message)): control.deliver(message, now: now)
-        case .post(.quorum(let message)): quorum.deliver(message, now: now)
-        case .post(.data(let message, _)): loop.deliver(message, now: now)
+        case .post(let mail) where mail.loop == .control: control.deliver(mail.message, now: now)
+        case .post(let mail) where mail.loop == .quorum: quorum.deliver(mail.message, now: now)
+        case .post(let mail): loop.deliver(mail.message, now: now)
         case .up: break
         case .failed(let error): startError = error
         case .sync(let request):

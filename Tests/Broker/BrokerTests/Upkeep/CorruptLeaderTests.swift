@@ -23,7 +23,7 @@ struct CorruptLeaderTests {
         control.loop.image.replay(.partitionChanged(key, change), at: control.loop.image.lastOffset + 1)
         control.services.losses.replaceCorrupt(partition)
         var reported: [UUID128] = []
-        for case .post(.quorum(.request(.command(_, let command)))) in control.takeOutbound() {
+        for case .command(_, let command) in control.takeOutbound().messages(QuorumRequest.self) {
             if case .setDirectories(_, _, let places) = command { reported += places.map(\.directory) }
         }
         #expect(reported == (hasPeer ? [ReplicaDirectory.lost] : []))

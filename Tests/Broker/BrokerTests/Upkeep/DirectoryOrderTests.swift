@@ -98,7 +98,7 @@ struct DirectoryOrderTests {
             .partitionCreated(TopicIDPartition(topic: new, partition: 0), state),
         ]
         image.replay(records, at: image.lastOffset + 1)
-        harness.control.deliver(.quorum(.replaced(image)), now: harness.now)
+        harness.control.deliver(QuorumNews.replaced(image), now: harness.now)
         harness.settle()
         #expect(try harness.produce(1, to: "orders").baseOffset == 0)
         for _ in 0..<3 { harness.advance(milliseconds: 60_000) }

@@ -21,7 +21,7 @@ struct DiskReportTests {
     /// The reports that the control loop gives to the quorum: their numbers, and what they call full.
     private func reports() -> [(id: UInt64, full: [UUID128])] {
         control.takeOutbound().compactMap { effect in
-            guard case .post(.quorum(.request(.command(let id, .strainDirectories(_, _, let full, _))))) = effect else { return nil }
+            guard case .command(let id, .strainDirectories(_, _, let full, _))? = effect.message(QuorumRequest.self) else { return nil }
             return (id, full)
         }
     }
@@ -42,11 +42,11 @@ struct DiskReportTests {
 
         control.loop.image.replay(
             .brokerDirectoriesStrained(me, epoch: control.loop.brokerEpoch, full: first.full, strained: []), at: control.loop.image.lastOffset + 1)
-        control.deliver(.quorum(.commandEnded(id: first.id, .success(.done))), now: harness.now)
+        control.deliver(QuorumNews.commandEnded(id: first.id, .success(.done)), now: harness.now)
         control.services.disks.reportToController()
         let second = try #require(reports().first)
         #expect(second.full == [])
-        control.deliver(.quorum(.commandEnded(id: second.id, .failure(QuorumNews.noLeader))), now: harness.now)
+        control.deliver(QuorumNews.commandEnded(id: second.id, .failure(QuorumNews.noLeader)), now: harness.now)
         control.services.disks.reportToController()
         #expect(reports().first?.full == [], "the controller has not heard of it")
     }

@@ -67,14 +67,14 @@ struct ISRResponseTests {
 
     /// Returns the id of the request that adds the follower.
     private func propose(_ follower: BrokerID) throws -> UInt64 {
-        harness.control.deliver(.isrProposed(try #require(catchUp(follower))), now: harness.now)
+        harness.control.deliver(try #require(catchUp(follower)), now: harness.now)
         return try nextRequest()
     }
 
     private func nextRequest() throws -> UInt64 {
-        harness.control.services.isr.flush()
+        harness.control.services.isr.advance()
         let ids = harness.control.takeOutbound().compactMap { effect -> UInt64? in
-            guard case .post(.quorum(.request(.command(let id, .alterPartitions)))) = effect else {
+            guard case .command(let id, .alterPartitions)? = effect.message(QuorumRequest.self) else {
                 return nil
             }
             return id
@@ -86,7 +86,7 @@ struct ISRResponseTests {
         let reply = MetadataReply.partitionsAltered([
             PartitionResult(partition: key, error: error, state: state)
         ])
-        harness.control.deliver(.quorum(.commandEnded(id: id, .success(reply))), now: harness.now)
+        harness.control.deliver(QuorumNews.commandEnded(id: id, .success(reply)), now: harness.now)
     }
 
     @Test(arguments: [ErrorCode.none, .ineligibleReplica, .invalidUpdateVersion], [false, true])
@@ -96,7 +96,7 @@ struct ISRResponseTests {
         var first = try propose(2)
         if isRetried {
             harness.control.deliver(
-                .quorum(.commandEnded(id: first, .failure(QuorumNews.noLeader))), now: harness.now)
+                QuorumNews.commandEnded(id: first, .failure(QuorumNews.noLeader)), now: harness.now)
             first = try nextRequest()
         }
         commit(state(11, isr: [1, 2]))
@@ -114,7 +114,7 @@ struct ISRResponseTests {
     {
         let first = try propose(2)
         harness.control.deliver(
-            .quorum(.commandEnded(id: first, .failure(QuorumNews.noLeader))), now: harness.now)
+            QuorumNews.commandEnded(id: first, .failure(QuorumNews.noLeader)), now: harness.now)
         respond(to: try nextRequest(), .ineligibleReplica)
         try append()
         #expect(partition.highWatermark == 0, "the first attempt may still reach the controller")
@@ -160,7 +160,7 @@ struct ISRResponseTests {
             commit(demoted)
             respond(to: first, state: state(11, isr: [1, 2]))
         }
-        harness.control.services.roles.retry()
+        harness.control.services.roles.advance()
         #expect(partition.place?.leader == 2)
     }
 

@@ -15,13 +15,13 @@ struct InsistenceTests {
     /// The commands that the control loop gives to the quorum, by number.
     private func asked() -> [UInt64] {
         harness.control.takeOutbound().compactMap { effect in
-            guard case .post(.quorum(.request(.command(let id, .unfenceBroker)))) = effect else { return nil }
+            guard case .command(let id, .unfenceBroker)? = effect.message(QuorumRequest.self) else { return nil }
             return id
         }
     }
 
     private func answer(_ id: UInt64, _ outcome: MetadataOutcome) {
-        harness.control.deliver(.quorum(.commandEnded(id: id, outcome)), now: harness.now)
+        harness.control.deliver(QuorumNews.commandEnded(id: id, outcome), now: harness.now)
     }
 
     @Test func `a broker whose leader was lost asks the next one to be unfenced`() throws {

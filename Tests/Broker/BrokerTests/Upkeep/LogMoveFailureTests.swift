@@ -73,7 +73,7 @@ struct LogMoveFailureTests {
         loop.image.replay(.partitionChanged(key, change), at: loop.image.lastOffset + 1)
         loop.timers.fire(at: loop.now.adding(milliseconds: 3000))
         var reported: [UUID128] = []
-        for case .post(.quorum(.request(.command(_, let command)))) in harness.control.takeOutbound() {
+        for case .command(_, let command) in harness.control.takeOutbound().messages(QuorumRequest.self) {
             if case .setDirectories(_, _, let places) = command { reported += places.map(\.directory) }
         }
         #expect(reported == (hasPeer ? [ReplicaDirectory.lost] : []))

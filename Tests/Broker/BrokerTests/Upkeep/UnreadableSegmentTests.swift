@@ -42,7 +42,8 @@ struct UnreadableSegmentTests {
         try harness.disks[0].truncate(slice.file.id, to: 70)
         harness.advance(milliseconds: 1000)
         #expect(harness.control.services.scrubber.lostCount == 0)
-        harness.control.deliver(.segmentUnreadable(harness.disks[0], slice.file.id), now: harness.now)
+        harness.control.deliver(
+            ReplicaFault.segmentUnreadable(harness.disks[0], slice.file.id), now: harness.now)
         harness.advance(milliseconds: 1000)
         #expect(harness.control.services.scrubber.lostCount == 1)
     }

@@ -5,12 +5,17 @@ package import Messages
 package import Requests
 package import Vocabulary
 
+/// Deletes a share group together with its state at the share coordinator.
+package protocol ShareGroupDeleter: AnyObject {
+    func delete(_ group: String, completion: @escaping (ErrorCode) -> Void)
+}
+
 /// DeleteGroups (42). Source: KIP-229.
 package final class DeleteGroupsHandler: APIHandler {
     private let groups: GroupCoordinator
-    private let shares: ShareGroupAdmin
+    private let shares: any ShareGroupDeleter
 
-    package init(groups: GroupCoordinator, shares: ShareGroupAdmin) {
+    package init(groups: GroupCoordinator, shares: any ShareGroupDeleter) {
         self.groups = groups
         self.shares = shares
     }

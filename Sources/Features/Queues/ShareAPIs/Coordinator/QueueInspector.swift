@@ -27,7 +27,7 @@ final class QueueInspector {
                 topic: image.topic($0.partition.topic)?.name ?? "", partition: $0.partition.partition)
         }
         reader.bounds(of: Set(names).sorted()) { [unowned self] found in
-            if lastBounds.count > 2 * Metrics.groupLagsMax { lastBounds = [:] }
+            if lastBounds.count > 2 * MetricsPage.seriesMax { lastBounds = [:] }
             let logs = zip(snapshots, names).map { snapshot, name in
                 if let bounds = found[name] { lastBounds[snapshot.partition] = bounds }
                 return lastBounds[snapshot.partition].map { min($0.start, $0.end).value..<$0.end.value }

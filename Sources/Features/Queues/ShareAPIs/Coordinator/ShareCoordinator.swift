@@ -56,7 +56,7 @@ package final class ShareCoordinator: CoordinatorDelegate {
 
     package func makeMachine() -> ShareStateShard {
         ShareStateShard(
-            loop.broker.metrics.shares.memory, image: loop.topology.image, now: loop.turn.now,
+            loop.shareMetrics.memory, image: loop.topology.image, now: loop.turn.now,
             seed: loop.random.next())
     }
 
@@ -70,7 +70,7 @@ package final class ShareCoordinator: CoordinatorDelegate {
         loop.turn.log(
             .warning, "Memory limit for share state reached; queues stop at their next scheduled record.",
             [
-                ("bytes", "\(loop.broker.metrics.shares.memory.bytes)"),
+                ("bytes", "\(loop.shareMetrics.memory.bytes)"),
                 ("setting", "share.coordinator.memory.max.bytes"),
             ])
     }
@@ -79,14 +79,14 @@ package final class ShareCoordinator: CoordinatorDelegate {
 
     package func publishMetrics(of machines: [ShareStateShard]) {
         hasShards = !machines.isEmpty
-        if !hasShards { loop.broker.metrics.shares.publish([], ofLoop: loop.id.index) }
+        if !hasShards { loop.shareMetrics.gauges.publish([], of: loop.id) }
         guard hasShards, !isMeasuring else { return }
         isMeasuring = true
         let snapshots = machines.flatMap { machine in machine.groupIDs.flatMap(machine.snapshots) }
         inspector.count(snapshots) { [unowned self] counts in
             isMeasuring = false
             if hasShards {
-                loop.broker.metrics.shares.publish(gauges(snapshots, counts), ofLoop: loop.id.index)
+                loop.shareMetrics.gauges.publish(gauges(snapshots, counts), of: loop.id)
             }
         }
     }
@@ -98,7 +98,7 @@ package final class ShareCoordinator: CoordinatorDelegate {
         for (snapshot, counts) in zip(snapshots, counts) {
             guard let topic = loop.topology.image.topic(counts.topicId)?.name else { continue }
             let continues = gauges.last?.group.exact == snapshot.group.exact && gauges.last?.topic == topic
-            if !continues, gauges.count == Metrics.groupLagsMax { break }
+            if !continues, gauges.count == MetricsPage.seriesMax { break }
             var sum = continues ? gauges.removeLast() : QueueGauges(group: snapshot.group, topic: topic)
             sum.waiting += counts.waiting
             sum.scheduled += counts.scheduled

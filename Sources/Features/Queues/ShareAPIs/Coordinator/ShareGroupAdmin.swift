@@ -9,7 +9,7 @@ import Shares
 import Vocabulary
 
 /// The operations of the group coordinator that involve a share group's queues at the share coordinator.
-package final class ShareGroupAdmin {
+package final class ShareGroupAdmin: ShareGroupDeleter {
     /// Each group's queues are checked again after this long, in case a delayed request has deleted them.
     private static let recheckMs: Int64 = 30_000
 

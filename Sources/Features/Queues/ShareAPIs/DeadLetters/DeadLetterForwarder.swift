@@ -2,6 +2,7 @@ import BrokerRuntime
 import CommitLog
 import Metadata
 import Partitions
+import RemoteReads
 import Requests
 import Shares
 import Vocabulary
@@ -82,7 +83,7 @@ final class DeadLetterForwarder {
         services.deadLetters.produce(batch.finish(), to: topic, partition: index) { [self] problem in
             if problem?.isAboutSize == true, shrink(sent) { return finish(archiving: []) }
             if let problem, !Canary.archivesWithoutDeadLetter.isChosen { return fail(problem.message) }
-            loop.counters.shares.deadLetters += UInt64(sent.count)
+            loop.shareMetrics.deadLetters.add(UInt64(sent.count))
             finish(archiving: sent)
         }
     }
@@ -112,7 +113,7 @@ final class DeadLetterForwarder {
 
     @_optimize(none)
     private func fail(_ problem: String) {
-        loop.counters.shares.deadLetterErrors += 1
+        loop.shareMetrics.deadLetterErrors.add(1)
         if errorLine.occurred(at: loop.now) != nil {
             loop.turn.log(
                 .warning, "Cannot write dead letters; the failed records wait.",

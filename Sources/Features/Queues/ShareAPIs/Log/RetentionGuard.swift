@@ -158,7 +158,7 @@ final class RetentionGuard {
                 revokesLocks: stalledMs > Self.patienceMs / 6)
             expire(group, key, expiry)
         }
-        if permitted > log.start { loop.post(.control(.retentionPermitted(partition, Offset(permitted)))) }
+        if permitted > log.start { loop.post(.control(RetentionPermit(partition, Offset(permitted)))) }
         return isDone
     }
 

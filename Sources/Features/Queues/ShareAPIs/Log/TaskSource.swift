@@ -2,6 +2,7 @@ import BrokerRuntime
 import CommitLog
 import Partitions
 import Records
+import RemoteReads
 import Requests
 import Shares
 import Vocabulary
@@ -136,7 +137,7 @@ final class TaskSource {
                 checkRetention(of: record.offset, dueAt: time, batch.header)
                 dueAt = time
             }
-            if record.schedule == .malformed { loop.counters.shares.malformedSchedules += 1 }
+            if record.schedule == .malformed { loop.shareMetrics.malformedSchedules.add(1) }
             queue.admit(record.offset, leaderEpoch: batch.header.partitionLeaderEpoch, dueAt: dueAt, now: now)
             return true
         }
@@ -186,7 +187,7 @@ final class TaskSource {
         guard let config = scope.topicConfig(in: loop)?.log, config.cleanupDelete, config.retentionMs >= 0,
             dueAt - max(0, header.maxTimestamp) > max(config.retentionMs, config.shareRetentionMs)
         else { return }
-        loop.counters.shares.schedulesPastRetention += 1
+        loop.shareMetrics.schedulesPastRetention.add(1)
         guard let count = retentionLine.occurred(at: loop.now) else { return }
         loop.turn.log(
             .warning,
@@ -283,7 +284,7 @@ final class TaskSource {
         // Retention has overtaken the read.
         if failure.offset < reader.startOffset.value { return nil }
         if failure.isCorruption {
-            loop.post(.control(.suspected(scope.partition, from: Offset(failure.offset))))
+            loop.post(.control(ReplicaFault.suspected(scope.partition, from: Offset(failure.offset))))
         }
         if scope.isLed, errorLine.occurred(at: loop.now) != nil {
             loop.turn.log(

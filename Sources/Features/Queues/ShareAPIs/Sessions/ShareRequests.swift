@@ -129,7 +129,7 @@ package final class ShareRequests {
             return unsafeDowncast(known, to: ConnectionSessions.self)
         }
         let token = SessionToken(loop: loop.id.index, connection: connection.id)
-        let sessions = ConnectionSessions(metrics: loop.broker.metrics.shares) { [partitions] session in
+        let sessions = ConnectionSessions(metrics: loop.shareMetrics) { [partitions] session in
             let group = session.key.group.text
             partitions.send(.disconnected(group: group, session.member, token), about: group)
         }

@@ -4,6 +4,7 @@ import Messages
 import Metadata
 import Partitions
 import RemoteLog
+import RemoteReads
 import Requests
 import Shares
 import Vocabulary

@@ -84,6 +84,6 @@ package final class ShareStateClient {
             (isCreatingTopic, afterCreation) = (false, [])
             for resume in waiting { resume() }
         }
-        loop.post(.control(.createTopics([TopicName.shareGroupState], callback)))
+        loop.post(.control(ControllerCall.createTopics([TopicName.shareGroupState], callback)))
     }
 }

@@ -42,7 +42,7 @@ package final class ReadSchemaLogHandler: AnyBrokerHandler {
         let read = LogRead(request, bounds)
         guard request.offset < bounds.highWatermark.value else { return reply.send(read.response) }
         loop.work.run(read) { [loop] in
-            if read.error == .corruptMessage { loop.post(.control(.replicaCorrupt(partition))) }
+            if read.error == .corruptMessage { loop.post(.control(ReplicaFault.replicaCorrupt(partition))) }
             if partition.epochLed == bounds.leaderEpoch {
                 reply.send(read.response)
             } else {

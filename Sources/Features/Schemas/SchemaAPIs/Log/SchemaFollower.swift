@@ -38,7 +38,7 @@ final class SchemaFollower {
 
     init(loop: LoopEnvironment, peers: PeerConnections, dispatcher: RequestDispatcher) {
         (self.loop, self.peers, self.dispatcher) = (loop, peers, dispatcher)
-        (shared, topic, image) = (.of(loop.broker), SchemaTopic(loop: loop), loop.topology.image)
+        (shared, topic, image) = (loop.registry.part(), SchemaTopic(loop: loop), loop.topology.image)
         enforcement = EnforcementMonitor(loop: loop)
         // Other brokers start with their first request.
         if loop.broker.config.servesSchemas { schedule(afterMs: 0) }
@@ -72,7 +72,7 @@ final class SchemaFollower {
         }
         for waiter in expired { loop.post(waiter.callback.mail(failure?.reason)) }
         if isFailing, let failure {
-            loop.broker.metrics.schemas.update { $0.isFailing = true }
+            shared.metrics.update { $0.isFailing = true }
             if lines.failure.occurred(at: loop.now) != nil {
                 loop.turn.log(
                     .warning, "Cannot read the schema registry's topic.", [("reason", failure.reason)])
@@ -100,7 +100,7 @@ final class SchemaFollower {
             note(current)
             read()
         }
-        loop.post(.quorum(.readImage(callback)))
+        loop.post(.quorum(ImageRead(callback)))
     }
 
     private func read() {
@@ -177,7 +177,7 @@ final class SchemaFollower {
         repairIfNeeded()
         shared.publish(SchemaSnapshot(replay.state, at: replay.position))
         enforcement.check(image)
-        loop.broker.metrics.schemas.update {
+        shared.metrics.update {
             ($0.schemas, $0.subjects, $0.ignoredRecords, $0.isFailing) = (
                 replay.state.schemaCount, replay.state.subjectCount, replay.ignoredCount, false
             )

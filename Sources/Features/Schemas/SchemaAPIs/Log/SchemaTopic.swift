@@ -64,6 +64,6 @@ final class SchemaTopic {
             case .success: problem = nil
             }
         }
-        loop.post(.control(.command(command, callback)))
+        loop.post(.control(ControllerCall.command(command, callback)))
     }
 }

@@ -39,7 +39,7 @@ final class SchemaWriter {
     private var queue: [Change] = []
 
     init(loop: LoopEnvironment, writer: PartitionWriter, follower: SchemaFollower) {
-        (self.loop, self.writer, self.follower, shared) = (loop, writer, follower, .of(loop.broker))
+        (self.loop, self.writer, self.follower, shared) = (loop, writer, follower, loop.registry.part())
     }
 
     func add(_ change: Change) {

@@ -13,7 +13,7 @@ final class EnforcementMonitor {
     private var last: Survey?
     private var isRunning: Bool = false
 
-    init(loop: LoopEnvironment) { (self.loop, shared) = (loop, .of(loop.broker)) }
+    init(loop: LoopEnvironment) { (self.loop, shared) = (loop, loop.registry.part()) }
 
     func check(_ image: ClusterImage) {
         let snapshot = shared.current
@@ -30,7 +30,7 @@ final class EnforcementMonitor {
                     .warning, "A topic cannot enforce part of a schema, and accepts any value there.",
                     [("topic", topic), ("part", part)])
             }
-            loop.broker.metrics.schemas.update { $0.unenforced = survey.findings }
+            shared.metrics.update { $0.unenforced = survey.findings }
             (last, isRunning) = (survey, false)
         }
     }

@@ -5,7 +5,7 @@ import SchemaModel
 package import Vocabulary
 
 /// Validates produced batches against their schemas. One thread uses it at a time.
-package final class SchemaInspector: RecordInspector {
+package final class SchemaInspector: ProduceValidator {
     /// What happens to a batch that needs more than the cached schemas and a little time.
     package enum Phase: Equatable {
         /// It is postponed.
@@ -22,16 +22,26 @@ package final class SchemaInspector: RecordInspector {
     private static let loopSteps: Int = 400_000
     private static let namedMax: Int = 100
 
-    package private(set) var needsCatchUp: Bool = false
+    private var needsCatchUp: Bool = false
     private let shared: SharedSchemas
     private let phase: Phase
     private var loopStepsLeft: Int = SchemaInspector.loopSteps
     private var progress: Progress?
     private var found: [(rules: SchemaValidation, count: Int, first: String)] = []
 
-    package init(_ broker: Broker, _ phase: Phase) { (shared, self.phase) = (.of(broker), phase) }
+    init(_ shared: SharedSchemas, _ phase: Phase) { (self.shared, self.phase) = (shared, phase) }
 
-    /// The last batch was postponed to let other work run. The next call must be for the same one.
+    package func makeForPool() -> any ProduceValidator { SchemaInspector(shared, .inPool) }
+
+    package func retryIfStale(on loop: LoopEnvironment, _ retry: @escaping (any ProduceValidator) -> Void)
+        -> Bool
+    {
+        if needsCatchUp {
+            loop.catchUpSchemas { [shared] in retry(SchemaInspector(shared, .caughtUp(problem: $0))) }
+        }
+        return needsCatchUp
+    }
+
     package var isInterrupted: Bool { progress != nil }
 
     package func beginBurst() { loopStepsLeft = Self.loopSteps }
@@ -84,12 +94,11 @@ package final class SchemaInspector: RecordInspector {
         return rules.rejects ? .refused(.invalidRecord, message: message, badRecords: named) : nil
     }
 
-    /// For a request that is validated again.
     package func discardViolations() { found = [] }
 
     package func reportViolations(of context: RequestContext, on loop: LoopEnvironment) {
         while let (rules, count, first) = found.popLast() {
-            guard let total = loop.broker.metrics.schemas.addViolations(count, in: rules.topic, at: loop.now)
+            guard let total = shared.metrics.addViolations(count, in: rules.topic, at: loop.now)
             else { continue }
             loop.turn.log(
                 .warning,

@@ -2,6 +2,7 @@ import BrokerRuntime
 package import Metadata
 import Ports
 import RemoteLog
+import RemoteReads
 package import Vocabulary
 
 /// The operator's commands that change which objects the cluster regards as its own.
@@ -40,7 +41,7 @@ package struct BucketOwnership {
             return completion(
                 MetadataError(.invalidRequest, "This cluster has no completed restore or recovery."))
         }
-        let sources = remote.sources.filter { !$0.isOwned }.map(loop.broker.remote.located)
+        let sources = remote.sources.filter { !$0.isOwned }.map(loop.remote.storage.located)
         let earlier = sources.dropLast().prefix { $0.history != oldestGone }
         inSequence(force ? earlier : sources[...], force ? requireGoneAncestor : requireGone) {
             inSequence(sources[...], { claim($0, force: force, then: $1) }) {
@@ -125,7 +126,7 @@ package struct BucketOwnership {
     /// Gives up what was uploaded to a store that is lost. The leaders then upload their local logs.
     @_optimize(none)
     package func resetStore(force: Bool) {
-        guard loop.configs.remote.isEnabled, let marker = loop.image.remote.schedule.marker,
+        guard loop.remoteSettings.isEnabled, let marker = loop.image.remote.schedule.marker,
             let history = loop.image.history
         else {
             return completion(MetadataError(.invalidRequest, "The cluster uses no object store."))

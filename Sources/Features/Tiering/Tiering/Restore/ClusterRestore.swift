@@ -5,6 +5,7 @@ package import Metadata
 import Partitions
 import Ports
 import RemoteLog
+import RemoteReads
 package import Vocabulary
 
 /// One run of `cluster restore`. It changes only metadata and znodes: the elected replicas fetch their own data.
@@ -212,7 +213,7 @@ package final class ClusterRestore {
                 }
             }
         }
-        loop.post(.quorum(.copyZnodes(callback)))
+        loop.post(.quorum(ZnodeAccess.copyZnodes(callback)))
     }
 
     @_optimize(none)
@@ -239,7 +240,7 @@ package final class ClusterRestore {
             guard let problem else { return next() }
             fail(.requestTimedOut, "The znodes were not restored (\(problem)). Run the restore again.")
         }
-        loop.post(.quorum(.importZnodes(step, callback)))
+        loop.post(.quorum(ZnodeAccess.importZnodes(step, callback)))
     }
 
     private func submit(_ command: RemoteCommand, then next: @escaping () -> Void) {

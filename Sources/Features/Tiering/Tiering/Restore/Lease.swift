@@ -18,7 +18,7 @@ struct Lease {
 
     static func contents(on loop: ControlEnvironment) -> [UInt8] {
         ChecksummedFile.encode {
-            $0.put(zigzag: loop.turn.now.timestamp.milliseconds + loop.configs.remote.leaseMs)
+            $0.put(zigzag: loop.turn.now.timestamp.milliseconds + loop.remoteSettings.leaseMs)
         }
     }
 

@@ -2,6 +2,7 @@ import BrokerRuntime
 import Metadata
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Renews the cluster's heartbeat, and a restored cluster's leases until it owns its sources.
@@ -14,7 +15,7 @@ final class LeaseKeeper {
     init(loop: ControlEnvironment) { self.loop = loop }
 
     private func isDue(_ last: Instant?) -> Bool {
-        last.map { loop.now.milliseconds(since: $0) >= loop.configs.remote.leaseMs / 4 } ?? true
+        last.map { loop.now.milliseconds(since: $0) >= loop.remoteSettings.leaseMs / 4 } ?? true
     }
 
     /// An idle cluster writes no restore points, so only this tells a restored copy that the original still runs.
@@ -29,7 +30,7 @@ final class LeaseKeeper {
 
     @_optimize(none)
     func renewIfDue() {
-        for source in loop.image.remote.sources.map(loop.broker.remote.located) where !source.isOwned {
+        for source in loop.image.remote.sources.map(loop.remote.storage.located) where !source.isOwned {
             guard let point = source.point, let own = loop.image.history?.id,
                 isDue(renewedAt[source.history])
             else { continue }

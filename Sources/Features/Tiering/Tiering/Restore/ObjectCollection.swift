@@ -2,6 +2,7 @@ import BrokerRuntime
 import Metadata
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Deletes the objects that are older than the oldest restore point that stays, unless it or a leased one refers to them.
@@ -61,7 +62,7 @@ final class ObjectCollection {
             (image, behind) = (found, Set(stored.behind.keys))
             owned =
                 [RemoteSource(history: history, url: nil, point: nil)]
-                + found.remote.sources.filter(\.isOwned).map(loop.broker.remote.located)
+                + found.remote.sources.filter(\.isOwned).map(loop.remote.storage.located)
             inSequence(owned.dropFirst(), dropIfRetired) { [self] in
                 inSequence(owned.dropFirst(), dropIfShared) { [self] in
                     inSequence(owned.dropFirst(), dropIfRetained) { [self] in
@@ -93,7 +94,7 @@ final class ObjectCollection {
     /// The earlier points of a source are kept for as long as this cluster's own. They also use its sources.
     @_optimize(none)
     private func dropIfRetained(_ source: RemoteSource, then next: @escaping () -> Void) {
-        let retentionMs = loop.configs.remote.pointRetentionMs
+        let retentionMs = loop.remoteSettings.pointRetentionMs
         guard retentionMs > 0, owned.contains(source) else { return next() }
         steps.list(BucketLayout(source.history).points, at: source.url) { [self] points in
             guard points.count > 1, let newest = points.last else { return next() }

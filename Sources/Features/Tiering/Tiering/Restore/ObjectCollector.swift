@@ -36,14 +36,14 @@ final class ObjectCollector {
         guard !isRunning, !schedule.isCollected, !schedule.isForked, let newest = schedule.newest,
             let history = loop.image.history
         else { return }
-        let retentionMs = loop.configs.remote.pointRetentionMs
+        let retentionMs = loop.remoteSettings.pointRetentionMs
         if let resting, resting.id == newest.id, resting.retentionMs == retentionMs,
             loop.turn.now.expiryTime <= resting.until
         {
             return
         }
         let (collected, due) =
-            next ?? (schedule, loop.now.adding(milliseconds: 2 * loop.configs.remote.taskIntervalMs))
+            next ?? (schedule, loop.now.adding(milliseconds: 2 * loop.remoteSettings.taskIntervalMs))
         next = loop.now < due ? (collected, due) : nil
         guard next == nil, let id = collected.newest?.id else { return }
         isRunning = true
@@ -60,7 +60,7 @@ final class ObjectCollector {
                 let recheck = outcome.lease.map {
                     min(
                         $0.expiry.milliseconds,
-                        loop.turn.now.expiryTime.milliseconds + loop.configs.remote.uploadIntervalMs)
+                        loop.turn.now.expiryTime.milliseconds + loop.remoteSettings.uploadIntervalMs)
                 }
                 resting = (
                     id, retentionMs,

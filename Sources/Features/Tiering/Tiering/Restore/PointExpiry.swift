@@ -2,6 +2,7 @@ import BrokerRuntime
 import Metadata
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Deletes the restore points that `PointRetention` does not keep, with their objects.
@@ -39,7 +40,7 @@ final class PointExpiry {
         ) {
             located.insert(source.history)
             return source.locate(near: nil, on: loop) { [self] in
-                if case .found(let found) = $0 { loop.broker.remote.didLocate(found) }
+                if case .found(let found) = $0 { loop.remote.storage.didLocate(found) }
                 run(schedule, of: history, completion: completion)
             }
         }
@@ -62,7 +63,7 @@ final class PointExpiry {
         _ steps: BucketSteps,
         then finish: @escaping (Outcome) -> Void
     ) {
-        let (layout, retentionMs) = (BucketLayout(history), loop.configs.remote.pointRetentionMs)
+        let (layout, retentionMs) = (BucketLayout(history), loop.remoteSettings.pointRetentionMs)
         names(below: layout.points, steps) { [self] all in
             names(below: layout.tombstones, steps) { [self] marked in
                 let older = all.filter { $0 < newest.name }
@@ -81,7 +82,7 @@ final class PointExpiry {
                         now: loop.turn.now.expiryTime)
                     let expired = older.filter { name in !retention.kept.contains { $0.name == name } }
                     let unmarked =
-                        loop.configs.remote.retainsPoints ? expired.filter { !marked.contains($0) } : []
+                        loop.remoteSettings.retainsPoints ? expired.filter { !marked.contains($0) } : []
                     inSequence(
                         unmarked[...],
                         { name, next in steps.send(.put(layout.tombstone(of: name), [])) { _ in next() } }

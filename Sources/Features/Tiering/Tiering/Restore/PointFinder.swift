@@ -3,6 +3,7 @@ import HashTreeCollections
 import Metadata
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Finds restore points at one location, for one request.
@@ -24,10 +25,10 @@ final class PointFinder {
         throws(MetadataError)
     {
         try loop.image.require(.tieredStorage)
-        guard loop.configs.remote.isEnabled else {
+        guard loop.remoteSettings.isEnabled else {
             throw MetadataError(.invalidConfig, "Tiered storage is disabled: \(ObjectError.noStore).")
         }
-        let own = loop.configs.remote.url
+        let own = loop.remoteSettings.url
         url = location.isEmpty || location.split(separator: "/") == own.split(separator: "/") ? nil : location
         (self.location, self.loop, self.fail) = (url ?? own, loop, fail)
     }

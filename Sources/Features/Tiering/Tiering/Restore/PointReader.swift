@@ -104,7 +104,7 @@ package final class PointReader {
     ) {
         guard let lease, case let key = lease.key(in: stored.history) else { return next(true) }
         if let renewal, renewal.key == key,
-            loop.now.milliseconds(since: renewal.at) < loop.configs.remote.leaseMs / 4
+            loop.now.milliseconds(since: renewal.at) < loop.remoteSettings.leaseMs / 4
         {
             return next(true)
         }

@@ -4,6 +4,7 @@ import Metadata
 import Partitions
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// This broker's share of a restore point: see `RestoreSchedule.Phase`.
@@ -61,20 +62,20 @@ final class RestorePointCut {
         if attempt.phase != phase, !attempt.hasFailed { enter(phase, of: attempt) }
     }
 
-    private var patienceMs: Int64 { max(Self.patienceMinMs, loop.configs.remote.uploadIntervalMs / 4) }
+    private var patienceMs: Int64 { max(Self.patienceMinMs, loop.remoteSettings.uploadIntervalMs / 4) }
 
     /// Elections and restarts end sooner, and are worth waiting for.
     private func mayBePartial(_ schedule: RestoreSchedule) -> Bool {
         failingSince = schedule.problem == nil ? nil : failingSince ?? loop.now
-        return loop.configs.remote.retainsPoints && !Canary.waitsForEveryUpload.isChosen
+        return loop.remoteSettings.retainsPoints && !Canary.waitsForEveryUpload.isChosen
             && (schedule.partial != nil
                 || loop.now.milliseconds(since: failingSince ?? loop.now) >= patienceMs)
     }
 
     @_optimize(none)
     private func enter(_ phase: RestoreSchedule.Phase, of attempt: Attempt) {
-        guard loop.configs.remote.isEnabled else { return fail(attempt, ObjectError.noStore.description) }
-        if let error = loop.broker.remote.counters.storeError, error.reason == .notFound {
+        guard loop.remoteSettings.isEnabled else { return fail(attempt, ObjectError.noStore.description) }
+        if let error = loop.remote.storage.counters.storeError, error.reason == .notFound {
             return fail(attempt, error.description)
         }
         guard phase.rawValue == attempt.phase.map({ $0.rawValue + 1 }) ?? 0,
@@ -88,7 +89,7 @@ final class RestorePointCut {
         case .data: cut(loop.image.topicsByName.filter { !$0.isInternal }, attempt)
         case .uploading, .writing:
             attempt.holdsCommits = false
-            askDataLoops(DataMessage.releaseCommits) { [unowned self] results in
+            askDataLoops(CommitHold.Request.releaseCommits) { [unowned self] results in
                 guard !results.contains(false) else {
                     return fail(attempt, "commits could not be held back long enough")
                 }
@@ -96,7 +97,7 @@ final class RestorePointCut {
                 attempt.hasReleasedCommits = true
                 uploader.uploadCuts()
                 finishIfUploaded(attempt)
-                guard loop.configs.remote.retainsPoints, !attempt.pending.isEmpty else { return }
+                guard loop.remoteSettings.retainsPoints, !attempt.pending.isEmpty else { return }
                 loop.after(ms: patienceMs) { [unowned self] in
                     leaveUploadsBehind(attempt)
                 }
@@ -141,7 +142,7 @@ final class RestorePointCut {
     private var dataLoops: [LoopID] { (0..<loop.broker.config.dataLoops).map(LoopID.init) }
 
     private func askDataLoops<Value>(
-        _ message: (LoopCallback<Value>) -> DataMessage, completion: @escaping ([Value]) -> Void
+        _ message: (LoopCallback<Value>) -> CommitHold.Request, completion: @escaping ([Value]) -> Void
     ) {
         var results: [Value] = []
         let count = dataLoops.count
@@ -150,7 +151,7 @@ final class RestorePointCut {
                 results.append($0)
                 if results.count == count { completion(results) }
             }
-            loop.post(.data(message(callback), to: id))
+            loop.post(Mail(message(callback), to: id))
         }
     }
 
@@ -182,7 +183,7 @@ final class RestorePointCut {
             }
         }
         attempt.holdsCommits = true
-        askDataLoops(DataMessage.holdCommits) { [unowned self] counts in
+        askDataLoops(CommitHold.Request.holdCommits) { [unowned self] counts in
             counts.reduce(0, +) == shards.count
                 ? complete(attempt)
                 : fail(attempt, "a transaction coordinator is loading, or cannot write its commit markers")
@@ -311,7 +312,9 @@ final class RestorePointCut {
 
     private func release(_ attempt: Attempt) {
         uploader.cancelCuts()
-        if exchange(&attempt.holdsCommits, with: false) { askDataLoops(DataMessage.releaseCommits) { _ in } }
+        if exchange(&attempt.holdsCommits, with: false) {
+            askDataLoops(CommitHold.Request.releaseCommits) { _ in }
+        }
     }
 
     private func submit(_ command: RemoteCommand, for attempt: Attempt) {

@@ -5,6 +5,7 @@ import Metadata
 import Partitions
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Begins restore points and writes them, while this broker is the `restorePointWriter`.
@@ -35,7 +36,7 @@ final class RestorePointWriter {
     }
 
     func advance() {
-        let (schedule, settings) = (loop.image.remote.schedule, loop.configs.remote)
+        let (schedule, settings) = (loop.image.remote.schedule, loop.remoteSettings)
         nextWake = nil
         if schedule.phase == .writing, schedule.pending == [loop.nodeID], let attempt = schedule.attempt,
             attempt.id != writtenID
@@ -93,7 +94,7 @@ final class RestorePointWriter {
                 ) { [unowned self] in isBeginning = false }
             }
             notBefore = loop.now.adding(
-                milliseconds: loop.configs.remote.backoffMs(afterFailures: failures.count))
+                milliseconds: loop.remoteSettings.backoffMs(afterFailures: failures.count))
         }
         guard failures.count > 3 || schedule.isForked, failureLine.occurred(at: loop.now) != nil else {
             return
@@ -142,7 +143,7 @@ final class RestorePointWriter {
         }
         store.prepare { [unowned self] in
             if let error = $0 { return steps.fail(.store(error)) }
-            loop.post(.quorum(.copyZnodes(callback)))
+            loop.post(.quorum(ZnodeAccess.copyZnodes(callback)))
         }
     }
 

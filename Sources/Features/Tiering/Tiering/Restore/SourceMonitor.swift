@@ -2,6 +2,7 @@ import BrokerRuntime
 import Metadata
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Follows the objects of a restored cluster's originals when the bucket is moved or copied.
@@ -21,7 +22,7 @@ final class SourceMonitor {
     @_optimize(none)
     func check() {
         guard !isSearching else { return }
-        let unreadable = loop.broker.remote.takeUnreadableSources()
+        let unreadable = loop.remote.storage.takeUnreadableSources()
         let due = elsewhere.filter {
             !searched.contains($0.history) || unreadable.contains($0.history)
                 || $0.history == missing?.history
@@ -32,12 +33,12 @@ final class SourceMonitor {
                 searched.insert(source.history)
                 switch result {
                 case .found(let found):
-                    if found.url != loop.broker.remote.located(source).url {
+                    if found.url != loop.remote.storage.located(source).url {
                         loop.log(
                             .info, "The objects of the original cluster have moved.",
-                            [("history", "\(source.history)"), ("url", found.url ?? loop.configs.remote.url)])
+                            [("history", "\(source.history)"), ("url", found.url ?? loop.remoteSettings.url)])
                     }
-                    loop.broker.remote.didLocate(found)
+                    loop.remote.storage.didLocate(found)
                     if missing?.history == source.history { missing = nil }
                 case .absent: if unreadable.contains(source.history) { missing = source }
                 case .unknown: break
@@ -67,7 +68,7 @@ extension RemoteSource {
     func locate(near home: String?, on loop: ControlEnvironment, then next: @escaping (Location) -> Void) {
         guard let url else { return next(.found(self)) }
         var outcome = Location.absent
-        let own = loop.configs.remote.url
+        let own = loop.remoteSettings.url
         inSequence(Self.candidates(for: url, near: home ?? own)[...]) { candidate, proceed in
             let place = candidate.split(separator: "/") == own.split(separator: "/") ? nil : candidate
             loop.remote.send(.listDirectories(prefix: BucketLayout(history).topics), at: place) { result in

@@ -5,6 +5,7 @@ import Metadata
 import Partitions
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Runs a `LogBackfill` for each replica of a topic with `remote.storage.download`, one for each log directory at a time.

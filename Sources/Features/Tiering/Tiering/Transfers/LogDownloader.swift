@@ -4,6 +4,7 @@ import Metadata
 import Partitions
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Restores the elected replicas that lack uploaded records, after a cluster restore or an unclean election, and then
@@ -113,7 +114,7 @@ final class LogDownloader {
                 "Cannot restore a partition from the object store, and it takes no writes until then. To give up its remote data, turn tiering off for the topic, and then on again.",
                 job.partition.id.logFields + [("reason", "\(error)"), ("partitions", "\(count)")])
         }
-        loop.after(ms: min(Self.retryMaxMs, loop.configs.remote.backoffMs(afterFailures: job.failures))) {
+        loop.after(ms: min(Self.retryMaxMs, loop.remoteSettings.backoffMs(afterFailures: job.failures))) {
             [unowned self, job] in enqueue(job)
         }
     }

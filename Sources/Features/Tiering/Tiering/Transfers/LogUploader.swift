@@ -4,6 +4,7 @@ import Metadata
 import Partitions
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Decides when the partitions that this broker leads upload, and records their manifests.
@@ -70,7 +71,7 @@ final class LogUploader {
         }
         // Restore points normally come first.
         if loop.now.milliseconds(since: entry.dirtySince ?? loop.now)
-            >= loop.configs.remote.uploadIntervalMs
+            >= loop.remoteSettings.uploadIntervalMs
         {
             (entry.dueEnd, entry.dirtySince) = (partition.highWatermark, nil)
         }
@@ -169,7 +170,7 @@ final class LogUploader {
         let end = uploads(partition) ? entry.cut?.end ?? partition.highWatermark : uploaded
         guard
             isOutdated || uploaded < min(entry.dueEnd, end)
-                || reader.hasSegment(from: uploaded, to: end, loop.broker.config.remoteSizes)
+                || reader.hasSegment(from: uploaded, to: end, loop.remote.storage.sizes)
         else {
             (entry.failures.count, entry.wasOvertaken) = (0, false)
             return partition.tier.holdCompaction(entry.cut != nil)
@@ -186,7 +187,7 @@ final class LogUploader {
         let from = max(isRewritten ? 0 : manifest?.end ?? 0, reader.startOffset)
         return from < end
             && reader.byteCount(from: from, bound: end) > Self.backlogSegments
-                * loop.broker.config.remoteSizes.segmentBytes
+                * loop.remote.storage.sizes.segmentBytes
     }
 
     private func startUploads() {
@@ -197,7 +198,7 @@ final class LogUploader {
                     ?? (running.backlogs < Self.backlogUploadsMax ? backlogQueue.popFirst() : nil)
             else { return }
             guard let order = order(for: entry, isBacklog: isBacklog) else {
-                retry(entry, afterMs: loop.configs.remote.backoffMs(afterFailures: 2))
+                retry(entry, afterMs: loop.remoteSettings.backoffMs(afterFailures: 2))
                 continue
             }
             running = (running.count + 1, running.backlogs + (isBacklog ? 1 : 0))
@@ -229,10 +230,10 @@ final class LogUploader {
             bounds.highWatermark >= previous.requiredEnd,
             let history = loop.image.history, let config = topics[partition.topicID]?.config.log
         else { return nil }
-        var sizes = loop.broker.config.remoteSizes
-        sizes.segmentBytes = min(sizes.segmentBytes, Int(loop.configs.remote.copyBytesPerSecond))
+        var sizes = loop.remote.storage.sizes
+        sizes.segmentBytes = min(sizes.segmentBytes, Int(loop.remoteSettings.copyBytesPerSecond))
         sizes.blockBytes = min(sizes.blockBytes, sizes.segmentBytes)
-        if !loop.configs.remote.retainsPoints { sizes.chunkBytes = nil }
+        if !loop.remoteSettings.retainsPoints { sizes.chunkBytes = nil }
         let isBackup = previous.manifest?.isBackup ?? config.cleanupCompact
         var end = entry.cut?.end ?? bounds.highWatermark
         let isDue =
@@ -265,7 +266,7 @@ final class LogUploader {
         ) { [unowned self] outcome in
             // The objects need no second upload when the quorum returns.
             if outcome.error?.code == .notController, entries[order.partition] === entry, isCurrent(entry) {
-                return loop.after(ms: loop.configs.remote.backoffMs(afterFailures: 2)) { [unowned self] in
+                return loop.after(ms: loop.remoteSettings.backoffMs(afterFailures: 2)) { [unowned self] in
                     guard loop.image.remote.schedule.marker == marker else {
                         return finish(entry, of: order, .local(.stale))
                     }
@@ -301,7 +302,7 @@ final class LogUploader {
         }
         entry.failures = (entry.failures.count + 1, "\(error)")
         if case .local(.corrupted(_, let offset, _, _)) = error {
-            loop.post(.control(.suspected(entry.partition, from: offset)))
+            loop.post(.control(ReplicaFault.suspected(entry.partition, from: offset)))
         }
         if entry.failures.count > 1, let count = failureLine.occurred(at: loop.now) {
             loop.log(
@@ -310,7 +311,7 @@ final class LogUploader {
                 entry.partition.id.logFields + [("reason", "\(error)"), ("failures", "\(count)")])
         }
         advance(entry)
-        retry(entry, afterMs: loop.configs.remote.backoffMs(afterFailures: entry.failures.count))
+        retry(entry, afterMs: loop.remoteSettings.backoffMs(afterFailures: entry.failures.count))
     }
 
     private func retry(_ entry: Entry, afterMs: Int64) {

@@ -4,6 +4,7 @@ import Metadata
 import Partitions
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Applies `retention.ms` and `retention.bytes` to tiered partitions, by moving their log start in the metadata.
@@ -97,7 +98,7 @@ final class RemoteRetention {
         let expiry = LogExpiry(
             end: byTime, forcedEnd: forced, retentionMs: config.retentionMs,
             shareRetentionMs: config.shareRetentionMs)
-        loop.post(.data(.share(RetentionCheck([(partition, expiry)])), to: LoopID(0)))
+        loop.post(Mail(RetentionCheck([(partition, expiry)]), to: LoopID(0)))
     }
 
     func trim(_ partition: Partition, to start: Offset) {

@@ -5,6 +5,7 @@ import Metadata
 import Partitions
 import Records
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Checks that a replica has all that the bucket has, before `topic disable-tiering` gives up the other copy.
@@ -94,7 +95,7 @@ final class SegmentFileCheck {
                 running.remove(partition.key)
                 findings[partition.key] = try? result.get()
                 if case .onlyInBucket(let offset) = findings[partition.key] {
-                    loop.post(.control(.suspected(partition, from: offset)))
+                    loop.post(.control(ReplicaFault.suspected(partition, from: offset)))
                 }
             }
         }

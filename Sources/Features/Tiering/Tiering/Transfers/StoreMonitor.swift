@@ -2,6 +2,7 @@ import BrokerRuntime
 import Metadata
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Checks that `remote.storage.url` leads to the store with the cluster's marker. A mistyped URL, a lost mount
@@ -33,11 +34,11 @@ final class StoreMonitor {
 
     /// At the start, after any request has failed, and rarely otherwise.
     func checkIfDue() {
-        let failures = loop.broker.remote.counters.failedRequests
+        let failures = loop.remote.storage.counters.failedRequests
         let isRecent =
             lastCheck.map {
                 $0.failedRequests == failures
-                    && loop.now.milliseconds(since: $0.time) < loop.configs.remote.leaseMs / 4
+                    && loop.now.milliseconds(since: $0.time) < loop.remoteSettings.leaseMs / 4
             } ?? false
         guard !isChecking, !isVerified || !isRecent else { return }
         (isChecking, lastCheck) = (true, (loop.now, failures))
@@ -101,7 +102,7 @@ final class StoreMonitor {
                         record(
                             ObjectError(
                                 .notFound,
-                                "\(loop.configs.remote.url) lacks the cluster's marker \(key)\(cause)")))
+                                "\(loop.remoteSettings.url) lacks the cluster's marker \(key)\(cause)")))
                 }
             case .failure(let error): completion(record(error))
             }
@@ -109,7 +110,7 @@ final class StoreMonitor {
     }
 
     private func record(_ error: ObjectError?) -> ObjectError? {
-        loop.broker.remote.count { $0.storeError = error }
+        loop.remote.storage.count { $0.storeError = error }
         if let error, error.reason == .notFound, errorLine.occurred(at: loop.now) != nil {
             loop.log(
                 .error,

@@ -4,6 +4,7 @@ import Metadata
 import Partitions
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Writes the objects of one `UploadSource`, several at a time, and verifies each.
@@ -98,7 +99,7 @@ final class Upload {
     }
 
     private func isReadBack(_ key: String, byteCount: Int) -> Bool {
-        byteCount >= Self.alwaysVerifiedBytes || !loop.configs.remote.url.hasPrefix("s3:")
+        byteCount >= Self.alwaysVerifiedBytes || !loop.remoteSettings.url.hasPrefix("s3:")
             || (BucketLayout.nonce(in: key) ?? 0) % Self.verifiesOneIn == 0
     }
 
@@ -127,7 +128,7 @@ final class Upload {
                 isWanted(),
                 !hasFailed, !Canary.restartsFailedUploads.isChosen
             else { return next(error) }
-            loop.after(ms: loop.configs.remote.backoffMs(afterFailures: failures)) { [self] in
+            loop.after(ms: loop.remoteSettings.backoffMs(afterFailures: failures)) { [self] in
                 withRetries(request, failures: failures + 1, then: next)
             }
         }

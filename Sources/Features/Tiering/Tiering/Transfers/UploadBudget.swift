@@ -1,5 +1,6 @@
 import BrokerRuntime
 import Partitions
+import RemoteReads
 import Vocabulary
 
 /// Shares memory and `remote.log.manager.copy.max.bytes.per.second` among the uploads in progress. Backlogs get what
@@ -51,7 +52,7 @@ final class UploadBudget {
     }
 
     private func sendDue() {
-        let rate = loop.broker.remote.copyRate
+        let rate = loop.remote.storage.copyRate
         while !isTimerSet, !awaitingRate.isEmpty {
             if let free = rate.nextFree(after: loop.now) {
                 isTimerSet = true

@@ -39,7 +39,9 @@ package final class AddOffsetsToTxnHandler: APIHandler {
         guard let topic = loop.topology.topic(named: CoordinatorKind.group.topic) else {
             // No client has looked for a group coordinator yet. This one retries.
             loop.post(
-                .control(.createTopics([CoordinatorKind.group.topic], LoopCallback(on: loop.id) { _ in })))
+                .control(
+                    ControllerCall.createTopics(
+                        [CoordinatorKind.group.topic], LoopCallback(on: loop.id) { _ in })))
             return reply.fail(.coordinatorNotAvailable)
         }
         var offsets = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic()

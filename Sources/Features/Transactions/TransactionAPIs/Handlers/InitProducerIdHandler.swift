@@ -54,6 +54,6 @@ package final class InitProducerIdHandler: APIHandler {
             (response.producerId, response.producerEpoch) = (id, 0)
             reply.send(response)
         }
-        loop.post(.control(.nextProducerID(callback)))
+        loop.post(.control(ProducerIDRequest.nextProducerID(callback)))
     }
 }

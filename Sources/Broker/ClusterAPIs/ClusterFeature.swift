@@ -1,0 +1,20 @@
+/// The APIs that describe the cluster, and authentication.
+package struct ClusterFeature: Feature {
+    package static var apis: [API] {
+        [
+            .data {
+                ApiVersionsHandler(loop: $0.loop, connections: $0.connections, apis: $0.features.servedAPIs)
+            },
+            .data { SaslHandshakeHandler(connections: $0.connections) },
+            .data { SaslAuthenticateHandler(connections: $0.connections) },
+            .data { MetadataHandler(loop: $0.loop) },
+            .data { FindCoordinatorHandler(loop: $0.loop) },
+            .data { DescribeClusterHandler(loop: $0.loop, features: $0.features) },
+            .data { DescribeConfigsHandler(loop: $0.loop) },
+            .data { DescribeTopicPartitionsHandler(loop: $0.loop) },
+            .data { ListConfigResourcesHandler(loop: $0.loop) },
+        ]
+    }
+
+    package init(broker: Broker) {}
+}

@@ -1,0 +1,20 @@
+/// The APIs that write and read records.
+package struct ProduceFetchFeature: Feature {
+    package static var apis: [API] {
+        [
+            .inPlace {
+                ProduceHandler(
+                    loop: $0.loop, connections: $0.connections, peers: $0.peers, writer: $0.writer,
+                    verifier: $0.verifier)
+            },
+            .inPlace {
+                FetchHandler(loop: $0.loop, connections: $0.connections, peers: $0.peers, writer: $0.writer)
+            },
+            .data { ListOffsetsHandler(loop: $0.loop, connections: $0.connections, writer: $0.writer) },
+            .data { OffsetForLeaderEpochHandler(loop: $0.loop) },
+            .data { DescribeProducersHandler(loop: $0.loop) },
+        ]
+    }
+
+    package init(broker: Broker) {}
+}

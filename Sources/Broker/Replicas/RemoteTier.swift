@@ -1,0 +1,14 @@
+/// What the maintenance of local logs needs from the storage that holds their older records.
+package protocol RemoteTier: AnyObject {
+    /// Passes the metadata's view of the remote records to a replica, before it takes a role.
+    func updateRemoteLog(of partition: Partition)
+    /// Local retention would delete up to `end` if those records were uploaded.
+    func localRetentionBlocked(in partition: Partition, upTo end: Offset)
+    func trim(_ partition: Partition, to start: Offset)
+    /// - Returns: whether a DeleteRecords must still wait. Nil if it need not wait at all.
+    func holdDeletion(in partition: Partition, until deadline: Instant) -> (() -> Bool)?
+    /// Whether the local segments are known to be intact, so that the remote copy can be given up.
+    func hasCheckedSegments(of partition: Partition) -> Bool
+    /// - Parameter completion: receives no bytes if the batch cannot be read.
+    func readBatch(of partition: Partition, at offset: Offset, completion: @escaping ([UInt8]) -> Void)
+}

@@ -1,0 +1,8 @@
+/// Lets a follower begin after records that are stored elsewhere.
+package protocol RecordSkipper: AnyObject {
+    func shouldSkip(_ partition: Partition, leaderStart: Offset, isInSync: @autoclosure () -> Bool) -> Bool
+    /// - Parameter completion: receives the producer state at the new start, or nil if nothing can be skipped.
+    func load(for partition: Partition, leaderStart: Offset, completion: @escaping (ProducerTracker?) -> Void)
+    /// The partition has another leader.
+    func forget(_ key: TopicIDPartition)
+}

@@ -1,0 +1,65 @@
+/// Consumer and streams groups, and their committed offsets.
+package struct GroupsFeature: Feature {
+    package static var apis: [API] {
+        [
+            .data { JoinGroupHandler(groups: $0.part()) },
+            .data { SyncGroupHandler(groups: $0.part()) },
+            .data { HeartbeatHandler(groups: $0.part()) },
+            .data { LeaveGroupHandler(groups: $0.part()) },
+            .data { ConsumerGroupHeartbeatHandler(groups: $0.part()) },
+            .data { OffsetCommitHandler(groups: $0.part()) },
+            .data { OffsetFetchHandler(groups: $0.part()) },
+            .data { OffsetDeleteHandler(groups: $0.part()) },
+            .data { TxnOffsetCommitHandler(groups: $0.part(), verifier: $0.verifier) },
+            .data { DescribeGroupsHandler(groups: $0.part()) },
+            .data { ConsumerGroupDescribeHandler(groups: $0.part()) },
+            .data { StreamsGroupHeartbeatHandler(groups: $0.part(), dispatcher: $0.dispatcher) },
+            .data { StreamsGroupDescribeHandler(groups: $0.part()) },
+            .data { ListGroupsHandler(groups: $0.part()) },
+            .data { DeleteGroupsHandler(groups: $0.part(), shares: $0.part()) },
+        ]
+    }
+
+    /// Limited per broker, and shared by the shards of all loops.
+    let offsetMemory: CoordinatorMemory = CoordinatorMemory()
+    let groupCounts: PerLoop<Int> = PerLoop()
+    let lags: PerLoop<[GroupLag]> = PerLoop()
+
+    package init(broker: Broker) {}
+
+    package func start(on services: DataServices) {
+        let registry = services.loop.registry
+        let groups = registry.add(
+            GroupCoordinator(
+                loop: services.loop, writer: services.writer, peers: services.peers, feature: self))
+        registry.add(groups as any TransactionalOffsets)
+        groups.runtime.start()
+    }
+
+    package func addMetrics(to page: inout MetricsPage, now: Moment) {
+        page.gauge(
+            "broker_groups", "Consumer groups that this broker coordinates.", groupCounts.all.reduce(0, +))
+        page.gauge(
+            "broker_group_offsets_bytes",
+            "Memory held by committed offsets; limited by offsets.memory.max.bytes.", offsetMemory.bytes)
+        let all = lags.all.flatMap { $0 }
+        let shown = (all.filter { $0.committed != nil } + all.filter { $0.committed == nil }).prefix(
+            MetricsPage.seriesMax)
+        func add(_ name: String, _ help: String, _ value: (GroupLag) -> some Numeric) {
+            page.add(
+                .gauge, name, help, by: ["group", "topic", "partition"],
+                shown.map { ([$0.group, $0.topic, "\($0.partition)"], value($0)) })
+        }
+        add(
+            "group_lag_records",
+            "High watermark minus the group's committed offset, or minus the log start offset if that is higher.",
+            \.records)
+        add(
+            "group_lag_seconds",
+            "Age of the next record that the group has to read; 0 without lag, or if unknown."
+        ) {
+            Double($0.nextRecord.map { max(0, now.timestamp.milliseconds - max(0, $0.milliseconds)) } ?? 0)
+                / 1000
+        }
+    }
+}

@@ -1,0 +1,41 @@
+/// Share groups (KIP-932), with scheduled tasks and dead letters.
+package struct QueuesFeature: Feature {
+    package static var apis: [API] {
+        [
+            .data { ShareGroupHeartbeatHandler(groups: $0.part(), shares: $0.part()) },
+            .data { ShareGroupDescribeHandler(groups: $0.part(), shares: $0.part()) },
+            .data { DescribeShareGroupOffsetsHandler(loop: $0.loop, shares: $0.part()) },
+            .data { AlterShareGroupOffsetsHandler(loop: $0.loop, shares: $0.part()) },
+            .data { DeleteShareGroupOffsetsHandler(loop: $0.loop, shares: $0.part()) },
+            .data { ShareFetchHandler(requests: $0.part()) },
+            .data { ShareAcknowledgeHandler(requests: $0.part()) },
+            .data { ReadShareStateHandler(coordinator: $0.part()) },
+            .data { WriteShareStateHandler(coordinator: $0.part()) },
+            .data { AlterShareStateHandler(coordinator: $0.part()) },
+            .data { DescribeShareStateHandler(coordinator: $0.part()) },
+            .data { ListShareStartOffsetsHandler(coordinator: $0.part()) },
+        ]
+    }
+
+    package let metrics: ShareMetrics = ShareMetrics()
+
+    package init(broker: Broker) {}
+
+    package func start(on services: DataServices) {
+        let (loop, writer, peers) = (services.loop, services.writer, services.peers)
+        let registry = loop.registry
+        registry.add(metrics)
+        let client = ShareStateClient(loop: loop, peers: peers, dispatcher: services.dispatcher)
+        registry.add(ShareCoordinator(loop: loop, writer: writer, peers: peers)).runtime.start()
+        let admin = registry.add(ShareGroupAdmin(loop: loop, groups: services.part(), client: client))
+        registry.add(admin as any ShareGroupDeleter)
+        let partitions = SharePartitions(loop: loop, writer: writer, peers: peers, client: client)
+        registry.add(
+            ShareRequests(loop: loop, connections: services.connections, peers: peers, partitions: partitions)
+        )
+    }
+
+    package func addMetrics(to page: inout MetricsPage, now: Moment) {
+        metrics.add(to: &page, now: now.timestamp)
+    }
+}

@@ -1,0 +1,22 @@
+import RemoteReads
+
+/// Keeps the control loop's settings, and the broker's limits, in line with the properties.
+final class RemoteConfiguration: MetadataObserver {
+    private let loop: ControlEnvironment
+    private(set) var settings: RemoteSettings
+
+    init(loop: ControlEnvironment) { (self.loop, settings) = (loop, RemoteSettings(loop.effectiveConfigs)) }
+
+    func configChanged() {
+        let (storage, configs) = (loop.remote.storage, loop.effectiveConfigs)
+        settings = RemoteSettings(configs)
+        storage.copyRate.limit(to: settings.copyBytesPerSecond)
+        storage.fetchRate.limit(to: Int64(configs.number("remote.log.manager.fetch.max.bytes.per.second")))
+        storage.cache.limit(to: configs.number("remote.storage.cache.bytes"))
+    }
+}
+
+extension ControlEnvironment {
+    var remote: RemoteIO { registry.part() }
+    var remoteSettings: RemoteSettings { (registry.part() as RemoteConfiguration).settings }
+}

@@ -1,0 +1,18 @@
+extension Features {
+    /// Everything that a broker does, in the order in which it starts. A feature may use the parts of those before it.
+    package static let types: [any Feature.Type] = [
+        ProduceFetchFeature.self,
+        ClusterFeature.self,
+        AdminFeature.self,
+        SecurityFeature.self,
+        HealthFeature.self,
+        TieringFeature.self,
+        GroupsFeature.self,
+        TransactionsFeature.self,
+        QueuesFeature.self,
+        SchemasFeature.self,
+        TelemetryFeature.self,
+    ]
+
+    package init(_ broker: Broker) { self.init(Self.types, broker: broker) }
+}
