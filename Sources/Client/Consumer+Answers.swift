@@ -53,6 +53,7 @@ extension Consumer {
             for place in request.places { refused(place, head.error, &effects, at: now) }
             return
         }
+        if settings.detectsTruncation { acceptPositions(of: request, parts) }
         for part in parts where lanes[part.place] != nil && !request.dropped.contains(part.place) {
             if let lane = lanes[part.place], lane.epochToValidate >= 0, part.divergingOffset ?? -1 >= 0 || part.error == .offsetOutOfRange {
                 // The leader may also have forgotten an old epoch. The session holds it, and is opened again.
@@ -66,6 +67,16 @@ extension Consumer {
             } else {
                 refused(part.place, part.error, &effects, at: now)
             }
+        }
+    }
+
+    /// A position without an epoch takes its leader's. In a session, the response omits the idle partitions.
+    private mutating func acceptPositions(of request: Request, _ parts: [Part]) {
+        let refused = request.dropped.union(parts.filter { $0.error != .none || $0.divergingOffset ?? -1 >= 0 }.map(\.place))
+        for place in request.places where lanes[place]?.isAccepted == false && !refused.contains(place) {
+            var lane = lanes[place]!
+            (lane.isAccepted, lane.lastRead) = (true, lane.lastRead ?? (lane.fetchEpoch.value, lane.fetchEpoch))
+            lanes[place] = lane
         }
     }
 

@@ -112,6 +112,9 @@ package struct Consumer: Sendable {
     /// A leader of this epoch had the log up to the position. -1 if unknown.
     package func leaderEpoch(of place: TopicPartition) -> Int32 { lanes[place]?.lastRead?.batch ?? -1 }
 
+    /// Whether a fetch has shown that the partition's start is in the log.
+    package func isAccepted(_ place: TopicPartition) -> Bool { lanes[place]?.isAccepted == true }
+
     /// Partitions that could not be read for so long, and will be tried on.
     package func troubled(forMs ms: Int64, at now: Instant) -> [TopicPartition] {
         lanes.values.filter { lane in !lane.isFinished && lane.troubledSince.map { now - $0 >= ms * 1_000_000 } ?? false }.map(\.place).sorted()

@@ -41,6 +41,8 @@ struct ConsumerLane: Sendable {
     /// The leader epoch of the last batch, and that of the leader which returned it.
     var lastRead: (batch: Int32, leader: LeaderEpoch?)?
     var fetchEpoch: LeaderEpoch = .unknown
+    /// A leader has accepted a fetch, with or without records.
+    var isAccepted: Bool = false
 
     /// A new leader must confirm that it has the last batch (KIP-320). -1 otherwise.
     var epochToValidate: Int32 { lastRead.flatMap { $0.leader == fetchEpoch ? nil : $0.batch } ?? -1 }

@@ -14,6 +14,7 @@ final class PartitionFetcher {
     private var staleViews: [String: Int] = [:]
     private var missing: Set<String> = []
     private var unlocated: Set<TopicPartition> = []
+    private var unaccepted: Set<TopicPartition> = []
     /// These wait until the application has processed the records before them.
     private var failures: [TopicPartition: (error: ClientError, offset: Int64)] = [:]
     private var failed: [TopicPartition] = []
@@ -75,12 +76,18 @@ final class PartitionFetcher {
                 leaderEpoch: client.consumer.leaderEpoch(of: place))
             unlocated.remove(place)
         }
+        for place in unaccepted where client.consumer.isAccepted(place) {
+            partitions.current(place)?.didFetch(leaderEpoch: client.consumer.leaderEpoch(of: place))
+            unaccepted.remove(place)
+        }
         let errors = failures.keys.sorted().compactMap(handleFailure)
         for (place, progress) in partitions.takeChanges() {
             client.unassign(place)
             failures[place] = nil
             unlocated.remove(place)
+            unaccepted.remove(place)
             guard let progress else { continue }
+            unaccepted.insert(place)
             let (position, id) = (progress.position, partitions.topicIDs[place.topic])
             client.consumer.assign(
                 place, from: position.map { .offset(Offset($0.offset)) } ?? progress.start,

@@ -54,7 +54,13 @@ final class PartitionProgress {
         goBack(to: seekLimit.take())
         return next != position
     }
-    func didFetch() { isSought = false }
+
+    /// - Parameter leaderEpoch: of a leader that had the log up to the position, or -1.
+    func didFetch(leaderEpoch: Int32 = -1) {
+        isSought = false
+        if next?.leaderEpoch == -1 { next?.leaderEpoch = leaderEpoch }
+    }
+
     func didProcess() { firstUnprocessed = nil }
 
     func advance(to position: ReadPosition, returnsRecords: Bool) {
