@@ -282,6 +282,14 @@ final class AssignedPartitionsTests {
         #expect(partitions.newest(early).isEmpty)
     }
 
+    @Test func `a seek of a partition that was just given up applies when it returns`() {
+        restart { $0.group = nil }
+        partitions.assign([])
+        partitions.seek(place, to: .offset(3))
+        loseAndRegain()
+        #expect(partitions.position(of: place)?.offset == 3)
+    }
+
     @Test func `one read joins small fetches`() throws {
         for offset: Int64 in 13...15 { fetch([offset..<offset + 1]) }
         #expect(try read(4) == [11, 12, 13, 14] && read(4) == [15])

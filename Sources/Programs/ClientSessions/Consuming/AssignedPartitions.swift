@@ -66,6 +66,8 @@ package final class AssignedPartitions {
     }
 
     package func seek(_ place: TopicPartition, to start: ReadStart) {
+        // Without a group, nothing else remains of a partition that is about to be dropped.
+        if settings.group == nil, slots[place]?.isRevoked == true { seeks[place] = start }
         if slots[place] == nil { seeks[place] = start } else { move(place, to: start, isSought: true) }
     }
 
@@ -129,6 +131,7 @@ package final class AssignedPartitions {
     func assign(_ places: Set<TopicPartition>) {
         for slot in slots.values where slot.isRevoked == places.contains(slot.place) {
             slot.isRevoked.toggle()
+            seeks[slot.place] = nil
             restart(slot.place)
         }
         for place in places.filter({ slots[$0] == nil }).sorted() { open(place) }
