@@ -175,6 +175,12 @@ struct RecordChecks {
             }
         }
         try await expect(consumer.read(1).map(\.offset), [0])
+        try await expect(.invalidArgument) {
+            try await producer.withTransaction { _ in
+                try await producer.withTransaction(consuming: consumer) { _ in }
+            }
+        }
+        try await expect(consumer.read(1).map(\.offset), [0])
         let ended = try await producer.withTransaction(consuming: consumer) {
             try await expect(.invalidArgument) {
                 try await producer.withTransaction(consuming: consumer) { _ in }

@@ -76,6 +76,8 @@ public final class Producer: Sendable {
         /// 0 while a transaction ends, and takes no more records.
         var openTransaction: Int?
         var transactionCount: Int = 0
+        /// Of the open transaction.
+        var consumer: ObjectIdentifier?
         /// The submitter holds its task, which keeps another task from getting the address.
         var last: (address: UInt, submitter: Submitter)?
 
@@ -186,14 +188,7 @@ public final class Producer: Sendable {
         try require(
             consumer?.acceptsTransactions != false,
             "the consumer needs a group, and commitsAutomatically = false")
-        try require(isTransactional, "transactions need a transactionalID")
-        // A refused call must not rewind the consumer of a running transaction.
-        let number = try thread.withLock { _, _ in
-            try require(callers.openTransaction == nil, "the producer has another open transaction")
-            callers.transactionCount += 1
-            callers.openTransaction = callers.transactionCount
-            return callers.transactionCount
-        }
+        let number = try openTransaction(consuming: consumer)
         defer { thread.read { _ in callers.openTransaction = nil } }
         var offsets: ConsumedOffsets?
         do {
@@ -211,6 +206,25 @@ public final class Producer: Sendable {
             consumer?.didEndTransaction(offsets, isCommitted: false)
             // If this fails, the next transaction or the broker's timeout aborts it.
             try? await thread.start { $0.abort(then: $1) }.value()
+            throw error
+        }
+    }
+
+    /// A refusal rewinds the consumer like any failure, unless the running transaction commits its records.
+    private func openTransaction(consuming consumer: Consumer?) throws -> Int {
+        let id = consumer.map(ObjectIdentifier.init)
+        var isInUse = false
+        do {
+            try require(isTransactional, "transactions need a transactionalID")
+            return try thread.withLock { _, _ in
+                isInUse = callers.consumer == id
+                try require(callers.openTransaction == nil, "the producer has another open transaction")
+                callers.transactionCount += 1
+                (callers.openTransaction, callers.consumer) = (callers.transactionCount, id)
+                return callers.transactionCount
+            }
+        } catch {
+            if !isInUse { consumer?.didEndTransaction(nil, isCommitted: false) }
             throw error
         }
     }
