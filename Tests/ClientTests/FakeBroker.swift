@@ -54,7 +54,7 @@ struct FakeBroker {
             return try reply(InitProducerIdRequest.self) { request in
                 var response = InitProducerIdResponse()
                 // An empty transactional id is not none.
-                if request.transactionalId != nil { response.errorCode = ErrorCode.invalidRequest.rawValue }
+                if request.transactionalId == "" { response.errorCode = ErrorCode.invalidRequest.rawValue }
                 response.producerId = id
                 return response
             }
@@ -65,6 +65,12 @@ struct FakeBroker {
             return bytes
         case 1: return try reply(FetchRequest.self) { fetch($0) }
         case 2: return try reply(ListOffsetsRequest.self) { listOffsets($0) }
+        case 10:
+            var response = FindCoordinatorResponse()
+            response.nodeId = 1
+            return try reply(FindCoordinatorRequest.self) { _ in response }
+        case 24: return try reply(AddPartitionsToTxnRequest.self) { _ in AddPartitionsToTxnResponse() }
+        case 26: return try reply(EndTxnRequest.self) { _ in EndTxnResponse() }
         default: return nil
         }
     }
@@ -74,7 +80,7 @@ struct FakeBroker {
         let ranges: [(Int16, Int16)] =
             isOld
             ? [(0, 3), (1, 4), (2, 1), (3, 0), (18, 0), (22, 0)]
-            : [(0, 13), (1, 17), (2, 10), (3, 13), (18, 4), (22, 5)]
+            : [(0, 13), (1, 17), (2, 10), (3, 13), (10, 3), (18, 4), (22, 5), (24, 3), (26, 3)]
         response.apiKeys = ranges.map { key, max in
             var api = ApiVersionsResponse.ApiVersion()
             api.apiKey = key

@@ -20,6 +20,8 @@ final class CoordinatorChannel {
     private static let moved: Set<ErrorCode> = [.notCoordinator, .coordinatorNotAvailable, .requestTimedOut]
     private static let busy: Set<ErrorCode> = [.coordinatorLoadInProgress, .concurrentTransactions]
 
+    /// A request got no definite response, so it may still arrive after its retry. The owner resets this.
+    var hasStrayRequest: Bool = false
     private var coordinators: [Key: BrokerID] = [:]
     private var request: Request?
     private var sent: (token: Int, target: Cluster.Target)?
@@ -69,6 +71,7 @@ final class CoordinatorChannel {
             self.request = nil
             finish(now)
         } catch {
+            if target != .any, error.isInDoubt { hasStrayRequest = true }
             if !Self.busy.contains(where: { error == .broker($0, nil) }) { coordinators[request.key] = nil }
             notBefore = now.adding(milliseconds: error == .broker(.concurrentTransactions, nil) ? 20 : 100)
             if error.isRetriable, now < request.retriesUntil { return }

@@ -1,5 +1,6 @@
 import Client
 import ClientSessions
+import Messages
 import Testing
 import Vocabulary
 
@@ -53,6 +54,25 @@ final class ProducerSessionTests {
         world.broker.refusals = [.invalidRecord]
         try submit(as: "first")
         #expect(flushFails(in: "first") && !flushFails(in: "second"))
+    }
+
+    @Test(arguments: [false, true])
+    func `a transaction takes a new epoch after a commit that was sent twice`(isRetried: Bool) throws {
+        world = FakeWorld(
+            ProducerSession(
+                cluster: world.client.cluster.settings, Producer.Settings(), transactions: ("id", 60_000)),
+            FakeBroker(partitions: 1))
+        func begin() throws {
+            var hasBegun = false
+            world.use { session, _ in session.begin { _ in hasBegun = true } }
+            while !hasBegun, try world.advance() {}
+        }
+        try begin()
+        try submit(as: "task")
+        world.use { session, _ in session.commit(with: nil) { _ in } }
+        if isRetried { world.cutAll() }
+        try begin()
+        #expect(world.broker.seen.count { $0 == InitProducerIdRequest.apiKey } == (isRetried ? 2 : 1))
     }
 
     @Test func `a large record gets the next room in a full buffer`() throws {

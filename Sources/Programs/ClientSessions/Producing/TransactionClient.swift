@@ -30,13 +30,14 @@ final class TransactionClient {
         (identity, self.timeoutMs, self.retryMs) = ((id, -1, -1), timeoutMs, retryMs)
     }
 
-    /// After an abort, a new epoch fences the requests that are still on their way.
+    /// After an abort or a retry, a new epoch fences the requests that are still on their way.
     func begin(at now: Instant, then finish: @escaping Finish) {
         if isFenced { return finish(.cluster(.broker(.producerFenced, nil)), now) }
         if mayBeOpen {
             return abort(at: now) { [unowned self] in $0 == nil ? begin(at: $1, then: finish) : finish($0, $1)
             }
         }
+        if exchange(&channel.hasStrayRequest, with: false) { needsEpoch = true }
         guard needsEpoch else { return finish(nil, now) }
         var request = InitProducerIdRequest()
         (request.transactionalId, request.producerId, request.producerEpoch) = identity
