@@ -196,6 +196,20 @@ struct RecordChecks {
         try await expect((try? producer.withTransaction { try await $0.send(record(9)) }) == nil, true)
         try await expect(.fenced) { try await producer.withTransaction { _ in } }
         try await expect(consumer.read(1).map(\.value), [[3]])
+        try await takeOver(reading, writing)
+    }
+
+    /// Outside a group, the predecessor commits after its successor has begun to read.
+    private func takeOver(_ reading: Consumer.Options, _ writing: Producer.Options) async throws {
+        let consumers = try (0..<2).map { _ in
+            try Consumer(cluster, partitions: [first], group: topic + "-alone", options: reading)
+        }
+        for consumer in consumers { _ = try await consumer.read(1) }
+        try await Producer(cluster, options: writing).withTransaction(consuming: consumers[0]) { _ in }
+        let successor = try Producer(cluster, options: writing)
+        try await expect(.conflict) { try await successor.withTransaction(consuming: consumers[1]) { _ in } }
+        try await expect(consumers[1].read(1).map(\.offset), [1])
+        try await successor.withTransaction(consuming: consumers[1]) { _ in }
     }
 
     /// Prints its records until its input ends.

@@ -193,6 +193,8 @@ package final class AssignedPartitions {
         }
     }
 
+    func committed(in place: TopicPartition) -> Int64? { slots[place]?.committed }
+
     func valid(_ checkpoints: Checkpoints) -> Checkpoints {
         checkpoints.filter { slots[$0]?.serials.contains($1.serial) == true }
     }

@@ -117,10 +117,12 @@ package final class ConsumerSession: ClientSession {
     package func offsetsForTransaction() throws(SessionError) -> ConsumedOffsets {
         if isClosing { throw .closed }
         if partitions.hasDroppedUncommitted { throw .moved }
+        let checkpoints = partitions.checkpoints(includesUnprocessed: true)
+        let unfenced = group?.identity == nil ? Array(checkpoints.keys) : []
         return ConsumedOffsets(
             group: settings.group?.name ?? "", member: group?.identity ?? ("", -1),
-            topicIDs: partitions.topicIDs,
-            checkpoints: partitions.checkpoints(includesUnprocessed: true))
+            topicIDs: partitions.topicIDs, checkpoints: checkpoints,
+            expected: unfenced.reduce(into: [:]) { $0[$1] = partitions.committed(in: $1) ?? -1 })
     }
 
     /// A transaction that has failed may have committed nevertheless, so the group's offsets then decide. They also do
@@ -130,7 +132,10 @@ package final class ConsumerSession: ClientSession {
         let valid = partitions.valid(checkpoints)
         if isCommitted { partitions.didCommit(valid) } else { client.cluster.refresh() }
         _ = partitions.takeLoss()
-        partitions.rewind(checkpoints.keys.filter { valid[$0] == nil }, includesUncommitted: !isCommitted)
+        let doubtful = checkpoints.keys.filter {
+            valid[$0] == nil || !isCommitted && offsets?.expected[$0] != nil
+        }
+        partitions.rewind(doubtful, includesUncommitted: !isCommitted)
     }
 
     // MARK: - Events

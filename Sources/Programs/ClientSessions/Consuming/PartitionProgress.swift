@@ -19,7 +19,7 @@ final class PartitionProgress {
     /// Under which `firstUnprocessed` was returned.
     private var heldSerial: Int = 0
     private var firstUncommitted: ReadPosition?
-    private var committed: Int64?
+    private(set) var committed: Int64?
     /// Records from here on must be returned again, wherever the seek that is being looked up leads.
     private var seekLimit: ReadPosition?
     /// Of the records that were returned under earlier serials, and not committed since.

@@ -10,6 +10,8 @@ package struct ConsumedOffsets: Sendable {
     let member: (id: String, epoch: Int32)
     let topicIDs: [String: TopicID]
     let checkpoints: Checkpoints
+    /// The group's offsets as the consumer knows them. Empty for a member, which its epoch protects.
+    let expected: [TopicPartition: Int64]
 }
 
 /// A transactional producer's requests to the coordinators, one operation at a time (KIP-98, KIP-360, KIP-447).
@@ -82,10 +84,12 @@ final class TransactionClient {
             finish($0 == .cluster(.broker(.unknownTopicOrPartition, nil)) ? Self.inputDeleted : $0, $1)
         }
         send(MessageCall(addition, versionMax: 3), at: now, fail: finish) { [unowned self] _, now in
-            send(request(for: offsets), to: .group(offsets.group.exact), at: now, fail: fail) {
-                [unowned self] _, now in
-                checkTopics(of: offsets, at: now) { [unowned self] in
-                    $0 == nil ? end(commits: true, at: $1, then: finish) : finish($0, $1)
+            checkExpected(of: offsets, at: now, fail: fail) { [unowned self] now in
+                send(request(for: offsets), to: .group(offsets.group.exact), at: now, fail: fail) {
+                    [unowned self] _, now in
+                    checkTopics(of: offsets, at: now) { [unowned self] in
+                        $0 == nil ? end(commits: true, at: $1, then: finish) : finish($0, $1)
+                    }
                 }
             }
         }
@@ -102,6 +106,28 @@ final class TransactionClient {
 
     private static let inputDeleted: SessionError = .conflict(
         "a topic that the transaction has read was deleted")
+
+    /// A predecessor may have committed after the consumer's lookup, and before this producer has fenced it.
+    /// This follows AddOffsetsToTxn, which waits until the last transaction is complete.
+    private func checkExpected(
+        of offsets: ConsumedOffsets, at now: Instant, fail: @escaping Finish,
+        then succeed: @escaping (Instant) -> Void
+    ) {
+        if offsets.expected.isEmpty { return succeed(now) }
+        let call = OffsetFetchRequest.call(
+            for: [offsets.group], in: Array(offsets.expected.keys), isStable: false)
+        send(call, to: .group(offsets.group.exact), at: now, fail: fail) { response, now in
+            for topic in response.groups.flatMap(\.topics) {
+                for part in topic.partitions where part.committedOffset >= 0 {
+                    let place = TopicPartition(topic: topic.name, partition: part.partitionIndex)
+                    guard offsets.expected[place] == part.committedOffset else {
+                        return fail(.conflict("\(place): another client has committed an offset"), now)
+                    }
+                }
+            }
+            succeed(now)
+        }
+    }
 
     private func request(for offsets: ConsumedOffsets) -> MessageCall<TxnOffsetCommitRequest> {
         var request = TxnOffsetCommitRequest()
