@@ -19,7 +19,7 @@ final class PartitionProgress {
     /// Under which `firstUnprocessed` was returned.
     private var heldSerial: Int = 0
     private var firstUncommitted: ReadPosition?
-    private var committed: Int64?
+    private(set) var committed: Int64?
     /// Records from here on must be returned again, wherever the seek that is being looked up leads.
     private var seekLimit: ReadPosition?
     /// Of the records that were returned under earlier serials, and not committed since.
@@ -54,7 +54,13 @@ final class PartitionProgress {
         goBack(to: seekLimit.take())
         return next != position
     }
-    func didFetch() { isSought = false }
+
+    /// - Parameter leaderEpoch: of a leader that had the log up to the position, or -1.
+    func didFetch(leaderEpoch: Int32 = -1) {
+        isSought = false
+        if next?.leaderEpoch == -1 { next?.leaderEpoch = leaderEpoch }
+    }
+
     func didProcess() { firstUnprocessed = nil }
 
     func advance(to position: ReadPosition, returnsRecords: Bool) {
