@@ -1,11 +1,12 @@
 """After a promotion, either cluster can follow the other again without copying everything."""
 
 import json
+import subprocess
 
 import pytest
 from confluent_kafka import Producer
 
-from broker import eventually, needletail
+from broker import binary, eventually, needletail
 from mirroring import bounds, mirror, rows, transactional_producer
 from registry import send
 from tiering import TIERED, leader, numbered, properties, wait_evicted
@@ -141,3 +142,46 @@ def test_an_unrelated_topic_is_never_demoted(pair):
     for cluster in pair:
         cluster.create("t")
     assert "no topic was mirrored" in demote(*pair, "--truncate", code=1)
+
+
+def test_a_replay_asks_before_it_repeats_or_skips_mirrored_offsets(pair):
+    old, new = pair
+    old.create("t", config={"cleanup.policy": "compact", "max.compaction.lag.ms": "100"})
+    for key in b"a", b"b":
+        send(Producer(old.client_config()), "t", [b"common"], key=key)
+    fail_over(old, new)
+    send(Producer(old.client_config()), "t", [b"only old"], key=b"a")
+    send(Producer(new.client_config()), "t", [b"only new"], key=b"b")
+    eventually(lambda: old.values("t") == {0: [b"common", b"only old"]}, 30, what="compaction")
+    demote(new, old, "--truncate")
+    common, diverged = sorted(old.servers[0].directory.glob("**/t-0*-truncated"))
+    replay = ("log", "replay", "--allow-compacted")
+    assert "--from-offset 2" in new.tool(*replay, common, code=1)
+
+    # A later promotion ends after the saved offsets, although their records were never copied.
+    fail_over(new, old)
+    demote(old, new)
+    fail_over(old, new)
+    assert "--from-offset 0" in new.tool(*replay, diverged, code=1)
+    new.tool(*replay, diverged, "--from-offset", 0)
+    assert {row[2]: row[3] for row in rows(new, "t")[0]} == {b"a": b"only old", b"b": b"only new"}
+
+
+def test_tasks_that_a_drill_finished_behind_an_unfinished_one_run_again(new_cluster):
+    times = {"session.timeout.ms": 2000, "heartbeat.interval.ms": 200}
+    settings = {f"group.share.{prefix}{name}": ms for name, ms in times.items() for prefix in ("", "min.")}
+    source, standby = (new_cluster(1, settings).start() for _ in range(2))
+    source.tool("queue", "create", "t", "--group", "w", "-p", 1)
+    source.write("t", {0: [b"first", b"slow", b"fast"]})
+    work = ("queue", "work", "t", "--group", "w", "-b")
+    needletail(*work, source.servers[0].bootstrap, "-c", "1", "--", "cat")
+    fail_over(source, standby)
+    script = 'if [ "$(cat)" = slow ]; then while kill -0 $PPID; do sleep 0.1; done; fi'
+    command = [binary(), *work, standby.servers[0].bootstrap, "--concurrency", "2", "--", "sh", "-c", script]
+    with subprocess.Popen(command) as worker:
+        try:
+            eventually(lambda: '"lag":1' in standby.tool("queue", "describe", "w", "--json"), 20)
+        finally:
+            worker.kill()
+    eventually(lambda: "demoted t" in demote(source, standby, code=None), 20, every=0.5)
+    assert '"lag":2' in standby.tool("queue", "describe", "w", "--json")

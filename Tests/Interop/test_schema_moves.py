@@ -4,12 +4,15 @@ import json
 
 import pytest
 
+from broker import eventually
 from mirroring import RunningMirror, bounds, mirror
 from registry import avro, framed, start
 from tiering import RETAINED, TIERED, properties, wait_restore_point
 
 ORDER, SWAPPED = avro(price="int", count="int"), avro(count="int", price="int")
 PROMOTE = ("promote", "orders", "--quiet-for", "2s")
+FORCE = ("mirror", "promote", "--all", "--force")
+DEMOTE = ("demote", "--all", "--truncate", "--quiet-for", "100ms")
 
 
 @pytest.fixture
@@ -113,3 +116,57 @@ def test_a_restored_topic_brings_its_schemas_or_stops(site, tmp_path):
     cluster.tool("topic", "disable-tiering", "_schemas")
     wait_restore_point(cluster)
     assert "has no _schemas" in other.tool(*restore, "--as", "again", code=1)
+
+
+def test_a_topic_goes_back_while_the_registry_has_not_moved(site):
+    (old, theirs), (new, _) = site(), site()
+    number = write_order(old, theirs)
+    mirror(old, new, "--topic", "orders", "--once")
+    new.tool("mirror", "promote", "orders", "--force")
+    new.write("orders", {0: [framed(number, bytes(2))]})
+    mirror(new, old, *DEMOTE)
+    mirror(new, old, "--once")
+    assert bounds(old, "orders") == (0, 2)
+
+
+def test_a_failover_right_after_a_demotion_keeps_old_schemas_and_avoids_new_ids(site):
+    (old, theirs), (new, ours) = site({"log.cleaner.backoff.ms": 50}), site()
+    for level in "FULL", "NONE":
+        theirs.call("PUT", "config", {"compatibility": level})
+    write_order(old, theirs)
+    old.tool("config", "set", "--topic", "_schemas", "max.compaction.lag.ms=100")
+    eventually(lambda: len(old.values("_schemas")[0]) == 2, 30, what="compaction")
+    mirror(old, new, "--once")
+    new.tool(*FORCE)
+    theirs.register("late", avro("Late"))
+    uncopied = ours.register("new", avro("New"))
+    mirror(new, old, *DEMOTE)
+    assert "log replay" in old.tool(*FORCE)
+    (common,) = old.servers[0].directory.glob("**/_schemas-0.0.*-truncated")
+    old.tool("log", "replay", common, "--topic", "_schemas", "--allow-compacted")
+    assert has_its_meaning(old) and theirs.register("next", avro("Next")) > uncopied
+
+
+def test_a_demotion_compares_the_schemas_of_separate_registries(site):
+    (old, theirs), (new, ours) = site(), site()
+    ours.register("own", SWAPPED)
+    old.create("orders")
+    mirror(old, new, "--once")
+    new.tool(*FORCE)
+    old.write("orders", {0: [framed(theirs.register("orders-value", ORDER), bytes(2))]})
+    assert "id 1 belongs to another schema" in mirror(new, old, *DEMOTE, code=1)
+
+
+@pytest.mark.parametrize("has_registry", [True])
+def test_a_record_waits_for_the_first_schema_of_its_topic(site, tmp_path, has_registry):
+    (source, theirs), (target, ours) = site(), site()
+    ours.register("own", SWAPPED)
+    if has_registry:
+        theirs.call("PUT", "config", {"compatibility": "FULL"})
+    source.create("orders")
+    source.write("orders", {0: [b"plain"]})
+    with RunningMirror(source, target, tmp_path, "--topic", "orders", "--interval", "1s") as running:
+        running.wait_for(copiedRecords=1)
+        source.write("orders", {0: [framed(theirs.register("orders-value", ORDER), bytes(2))]})
+        running.wait_for_error("belongs to another schema")
+    assert bounds(target, "orders") == (0, 1)
