@@ -84,6 +84,7 @@ def test_a_demotion_keeps_the_schemas_that_only_the_old_cluster_has(site):
     assert "subject 'orders-value'" in mirror(new, old, "demote", "--all", "--truncate", "--quiet-for", "100ms")
     mirror(new, old, "--once")
     assert theirs.get("subjects/orders-value/versions/latest")["id"] == current and has_its_meaning(old)
+    assert "Dismiss a directory of _schemas" in old.tool("cluster", "status")
     (saved,) = old.servers[0].directory.glob("**/_schemas-*-truncated")
     assert "could replace newer schemas" in new.tool("log", "replay", saved, code=1)
 
