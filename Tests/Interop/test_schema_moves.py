@@ -158,7 +158,7 @@ def test_a_demotion_compares_the_schemas_of_separate_registries(site):
     assert "id 1 belongs to another schema" in mirror(new, old, *DEMOTE, code=1)
 
 
-@pytest.mark.parametrize("has_registry", [True])
+@pytest.mark.parametrize("has_registry", [True, False])
 def test_a_record_waits_for_the_first_schema_of_its_topic(site, tmp_path, has_registry):
     (source, theirs), (target, ours) = site(), site()
     ours.register("own", SWAPPED)
@@ -171,3 +171,14 @@ def test_a_record_waits_for_the_first_schema_of_its_topic(site, tmp_path, has_re
         source.write("orders", {0: [framed(theirs.register("orders-value", ORDER), bytes(2))]})
         running.wait_for_error("belongs to another schema")
     assert bounds(target, "orders") == (0, 1)
+
+
+def test_a_record_waits_until_the_registry_is_mirrored(site, tmp_path):
+    (source, theirs), (target, _) = site(), site()
+    theirs.register("other", '"int"')
+    source.create("orders")
+    with RunningMirror(source, target, tmp_path, "--topic", "orders", "--interval", "2s") as running:
+        running.wait_for(topics=1)
+        source.write("orders", {0: [framed(theirs.register("orders-value", ORDER), bytes(2))]})
+        eventually(lambda: bounds(target, "orders") == (0, 1), 30)
+    assert "_schemas" in target.topics()

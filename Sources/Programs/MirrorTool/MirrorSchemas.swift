@@ -45,9 +45,13 @@ final class MirrorSchemas {
     /// - Parameter validateOnly: changes nothing.
     func copy(for inventory: MirrorInventory, validateOnly: Bool = false) throws -> Outcome {
         let moving = inventory.topics.filter { $0.state == .new || $0.state == .mirroring }
-        guard inventory.sourceHasSchemas, !moving.isEmpty,
-            !moving.contains(where: { $0.name == TopicName.schemas })
-        else { return Outcome() }
+        if moving.isEmpty || moving.contains(where: { $0.name == TopicName.schemas }) { return Outcome() }
+        if !inventory.sourceHasSchemas {
+            guard inventory.targetHasSchemas else { return Outcome() }
+            // The source's first schema may get an id that the target has issued.
+            let ends = Self.ends(of: moving, try bounds(of: moving))
+            if try source.metadata().topics[TopicName.schemas] == nil { return Outcome(ends: ends) }
+        }
         let registry: MirrorInventory.Topic
         let transfer: SchemaTransfer
         var outcome = Outcome()
@@ -55,10 +59,7 @@ final class MirrorSchemas {
             guard let found = try describeRegistry() else { return outcome }
             if let mirrored = found.mirrored { return Outcome(registry: [mirrored]) }
             // A record's schema was registered before it, so the registry is read last.
-            let bounds = try sample(moving, inKeys: true)
-            for topic in moving where found.state != .new {
-                outcome.ends[topic.name] = topic.places(in: topic.source).map { bounds[$0]?.upperBound ?? 0 }
-            }
+            outcome.ends = Self.ends(of: moving, try sample(moving, inKeys: true))
             (registry, transfer) = (found, try load(found))
         } catch let error as MirrorError where !error.isUnreachable {
             // The sample misses ids in keys.
@@ -177,15 +178,27 @@ final class MirrorSchemas {
         return transfer
     }
 
+    private func bounds(of topics: [MirrorInventory.Topic]) throws -> [TopicPartition: Range<Int64>] {
+        let view = try source.metadata()
+        return try source.bounds(
+            of: topics.flatMap { $0.places(in: $0.source) }.filter { view[$0]?.leader ?? .none != .none })
+    }
+
+    private static func ends(of topics: [MirrorInventory.Topic], _ bounds: [TopicPartition: Range<Int64>])
+        -> [String: [Int64]]
+    {
+        topics.reduce(into: [:]) { ends, topic in
+            ends[topic.name] = topic.places(in: topic.source).map { bounds[$0]?.upperBound ?? 0 }
+        }
+    }
+
     /// Reads the oldest, the middle and the newest records of a few partitions.
     /// - Returns: the offsets of all partitions that have a leader.
     private func sample(_ topics: [MirrorInventory.Topic], inKeys: Bool) throws -> [TopicPartition: Range<
         Int64
     >] {
-        let (now, view) = (source.link.now, try source.metadata())
+        let (now, bounds) = (source.link.now, try bounds(of: topics))
         let due = topics.filter { samples[$0.name]?.expiry ?? now <= now }
-        let bounds = try source.bounds(
-            of: topics.flatMap { $0.places(in: $0.source) }.filter { view[$0]?.leader ?? .none != .none })
         for topic in due {
             var tags: Set<SchemaTag> =
                 samples[topic.name]?.tags.filter { log?.transfer.source.knows($0) == true } ?? []
