@@ -138,7 +138,7 @@ def test_a_failover_right_after_a_demotion_keeps_old_schemas_and_avoids_new_ids(
     old.tool("config", "set", "--topic", "_schemas", "max.compaction.lag.ms=100")
     eventually(lambda: len(old.values("_schemas")[0]) == 2, 30, what="compaction")
     mirror(old, new, "--once")
-    new.tool(*FORCE)
+    assert "promoted orders\npromoted _schemas" in new.tool(*FORCE)
     theirs.register("late", avro("Late"))
     uncopied = ours.register("new", avro("New"))
     mirror(new, old, *DEMOTE)

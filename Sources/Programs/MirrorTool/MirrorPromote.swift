@@ -115,7 +115,10 @@ struct MirrorPromote: ParsableCommand {
             return mirrors.forEach { host.write(output: "would promote \($0.name)") }
         }
         link.copy([])
-        try promote(mirrors, MirrorCluster(link: link, side: .target))
+        // A promoted registry issues the source's next ids until it has skipped them, so it comes last.
+        let target = MirrorCluster(link: link, side: .target)
+        try promote(mirrors.filter { $0.name != TopicName.schemas }, target)
+        try promote(mirrors.filter { $0.name == TopicName.schemas }, target)
         if force || mirrors.contains(where: { $0.name == TopicName.schemas }) {
             // The source skipped ids at its own promotion, perhaps from the same one.
             let wasDemoted = mirrors.contains {
