@@ -182,3 +182,12 @@ def test_a_record_waits_until_the_registry_is_mirrored(site, tmp_path):
         source.write("orders", {0: [framed(theirs.register("orders-value", ORDER), bytes(2))]})
         eventually(lambda: bounds(target, "orders") == (0, 1), 30)
     assert "_schemas" in target.topics()
+
+
+def test_a_restored_registry_skips_the_ids_after_its_point(site, tmp_path):
+    cluster, registry = site(properties(f"file://{tmp_path}/a") | RETAINED)
+    registry.register("first", '"int"')
+    wait_restore_point(cluster)
+    cluster.tool("topic", "delete", "_schemas", "--force")
+    cluster.tool("topic", "restore", "_schemas")
+    assert registry.register("next", '"long"') > 10_000

@@ -162,7 +162,7 @@ def test_a_mirror_and_a_restore_keep_ids_and_guids(new_cluster, tmp_path):
     (again,) = start(restored)
     restored.tool("cluster", "restore", "--from", bucket)
     eventually(lambda: again.send("GET", "schemas").json == expected, timeout=30, what="the restored schemas")
-    assert again.register("new", '"int"') == 4
+    assert again.register("new", '"int"') > 10_000
 
 
 def test_tls_logins_acls_and_the_audit_log_are_the_brokers(tmp_path):
