@@ -114,6 +114,10 @@ def test_a_restored_topic_brings_its_schemas_or_stops(site, tmp_path):
     cluster.tool("topic", "restore", "orders")
     assert has_its_meaning(cluster) and registry.get("subjects/orders-value/versions/latest")["id"] == current
 
+    cluster.tool("schema", "delete", "orders-value", "--permanent", "--yes")
+    wait_restore_point(cluster)
+    assert "the schema id 1" in other.tool(*restore, "--as", "orphans", code=1)
+
     cluster.tool("topic", "disable-tiering", "_schemas")
     wait_restore_point(cluster)
     assert "has no _schemas" in other.tool(*restore, "--as", "again", code=1)

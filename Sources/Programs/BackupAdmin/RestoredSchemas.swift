@@ -30,21 +30,19 @@ extension RestorePoints {
 final class RestoredSchemas {
     private let topic: String
     private let transfer: SchemaTransfer
-    /// The point is another cluster's, and has no registry to compare with.
-    private var isUnverifiable: Bool = false
+    /// The point is another cluster's, so an id that its registry lacks may mean something else here.
+    private var checksUnknownIDs: Bool
     private var tags: Set<SchemaTag> = []
 
     init(of topic: String, in point: RestorePoints.Point, _ points: RestorePoints, isForced: Bool) throws {
         (self.topic, transfer) = (topic, SchemaTransfer(to: points.connection, keepsLatest: true))
+        checksUnknownIDs = !points.isOwn
         let found: RestorePoints.Topic?
         do {
             found = try points.find(named: point.name, of: point.history, topic: TopicName.schemas).topics
                 .first
         } catch ClientError.broker(.resourceNotFound, _) { found = nil }
-        guard let log = found, let stored = log.partitions.first else {
-            isUnverifiable = !points.isOwn
-            return
-        }
+        guard let log = found, let stored = log.partitions.first else { return }
         var offset = stored.startOffset
         while offset < stored.endOffset {
             let page = try points.read(point) {
@@ -78,7 +76,9 @@ final class RestoredSchemas {
     }
 
     func copy(for chunk: FetchedChunk) throws {
-        if isUnverifiable { return try requireUnknown(chunk.schemaTags(inKeys: false)) }
+        if checksUnknownIDs {
+            try requireUnknown(chunk.schemaTags(inKeys: false).filter { !transfer.source.knows($0) })
+        }
         if transfer.source.isEmpty { return }
         let new = try chunk.schemaTags().subtracting(tags).filter(transfer.source.knows)
         if new.isEmpty { return }
@@ -90,15 +90,15 @@ final class RestoredSchemas {
     }
 
     private func requireUnknown(_ found: Set<SchemaTag>) throws {
-        for tag in found.subtracting(tags).sorted(by: { "\($0)" < "\($1)" }) where isUnverifiable {
+        for tag in found.subtracting(tags).sorted(by: { "\($0)" < "\($1)" }) where checksUnknownIDs {
             if case .id = tag, try transfer.targetKnows(tag) {
                 throw Self.error(
-                    "the topic seems to use the schema id \(tag), and the restore point has no \(TopicName.schemas) to compare it with"
+                    "the topic seems to use the schema id \(tag), and the restore point has no \(TopicName.schemas) record to compare it with"
                 )
             }
             tags.insert(tag)
             // Only binary data has so many.
-            if tags.count > 10_000 { isUnverifiable = false }
+            if tags.count > 10_000 { checksUnknownIDs = false }
         }
     }
 
