@@ -195,3 +195,15 @@ def test_a_restored_registry_skips_the_ids_after_its_point(site, tmp_path):
     cluster.tool("topic", "delete", "_schemas", "--force")
     cluster.tool("topic", "restore", "_schemas")
     assert registry.register("next", '"long"') > 10_000
+
+
+@pytest.mark.parametrize(
+    ("subject", "schema", "members"),
+    [("orders-value", ORDER, {"metadata": {"tags": {"R.price": ["PII"]}}}), (":.shop:orders-value", SWAPPED, {})],
+    ids=["contract", "context"],
+)
+def test_an_id_is_taken_if_consumers_would_get_another_schema(site, subject, schema, members):
+    (source, theirs), (target, ours) = site(), site()
+    source.create("orders")
+    assert theirs.register(subject, schema, **members) == ours.register("orders-value", ORDER)
+    assert "belongs to another schema" in mirror(source, target, "--topic", "orders", "--once", code=1)

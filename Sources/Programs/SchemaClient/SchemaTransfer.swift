@@ -72,6 +72,7 @@ package final class SchemaTransfer {
                 [
                     "referenced": "\(version.isReferenced)", "hidden": "\(isHidden)",
                     "maxId": "\(version.maxID)", "validateOnly": "\(validateOnly)",
+                    "shadowed": "\(version.isShadowed)",
                 ],
                 body: version.body)
         } catch let failure as RegistryFailure {

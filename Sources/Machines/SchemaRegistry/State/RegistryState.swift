@@ -69,6 +69,13 @@ package struct RegistryState: Sendable {
         }
     }
 
+    /// The subject of the same name in which a lookup without a context finds this id first.
+    func subject(shadowing id: Int32, of subject: Subject) -> Subject? {
+        contexts.filter { $0 < subject.context }.sorted()
+            .map { Subject(context: $0.text, name: subject.name.text) }
+            .first { versions(of: $0, deleted: true).contains { $0.id == id } }
+    }
+
     /// A soft-deleted version counts, because consumers can still read its records.
     package func contains(_ schema: StoredSchema, in subject: Subject) -> Bool {
         versions(of: resolvingAlias(subject), deleted: true).last {

@@ -13,6 +13,8 @@ package struct RegistryExport {
         /// The highest id of its context.
         package let maxID: Int32
         package let isInDefaultContext: Bool
+        /// Its consumers already have to name its context.
+        package var isShadowed: Bool = false
         /// It must keep its number.
         package let isReferenced: Bool
         /// For `VersionImport`.
@@ -83,6 +85,7 @@ package struct RegistryExport {
                     name: "version \($0.version) of subject '\(key.subject)'",
                     maxID: state.highestID(in: key.subject.context),
                     isInDefaultContext: key.subject.isInDefaultContext,
+                    isShadowed: state.subject(shadowing: $0.id, of: key.subject) != nil,
                     isReferenced: referenced.contains(key), body: RegistryRecord.value($0, of: key.subject))
             }
         }

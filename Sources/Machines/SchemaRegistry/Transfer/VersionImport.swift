@@ -45,6 +45,12 @@ struct VersionImport {
         if versions.contains(where: { $0.id == entry.id && (!isReferenced || $0.version == key.version) }) {
             return RegistryOutcome([:])
         }
+        if !call.flag("shadowed"), let other = state.subject(shadowing: entry.id, of: key.subject),
+            state.schema(SchemaID(context: other.context, number: entry.id)).map(hasMeaning) == false
+        {
+            throw RegistryError(
+                409, "its id \(entry.id) belongs to another schema for consumers that name no context")
+        }
         if let taken = state[key], let last = versions.last {
             guard last.version < .max, !isReferenced || taken.schema.isSame(as: added.schema) else {
                 throw RegistryError(409, "other schemas refer to it, and that version has the id \(taken.id)")
@@ -91,7 +97,9 @@ struct VersionImport {
 
     private func hasMeaning(of known: StoredSchema) -> Bool {
         let own = entry.schema
-        guard known.format == own.format, known.references == own.references else { return false }
+        guard known.format == own.format, known.references == own.references,
+            known.contract.hashedText.exact == own.contract.hashedText.exact
+        else { return false }
         if known.text.exact == own.text.exact { return true }
         let texts = [known, own].map { try? call.parsed($0).storedText(normalized: false).exact }
         return texts[0] != nil && texts[0] == texts[1]
