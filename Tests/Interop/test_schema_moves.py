@@ -207,3 +207,11 @@ def test_an_id_is_taken_if_consumers_would_get_another_schema(site, subject, sch
     source.create("orders")
     assert theirs.register(subject, schema, **members) == ours.register("orders-value", ORDER)
     assert "belongs to another schema" in mirror(source, target, "--topic", "orders", "--once", code=1)
+
+
+def test_dead_letters_may_have_the_schemas_of_any_topic(site):
+    (source, theirs), (target, ours) = site(), site()
+    assert theirs.register("orders-value", ORDER) == ours.register("own", SWAPPED)
+    source.create("dead")
+    source.write("dead", {0: [framed(theirs.register("payments-value", '"int"'), bytes(1))]})
+    assert "id 1 belongs to another schema" in mirror(source, target, "--topic", "dead", "--once", code=1)

@@ -26,10 +26,12 @@ package struct RegistryExport {
     private let state: RegistryState
     private var byTopic: [String: [Subject]] = [:]
     private let byRecordName: [Subject]
+    private let byTopicName: [Subject]
 
     package init(_ state: RegistryState) {
         let subjects = state.subjects(in: .global)
         (self.state, byRecordName) = (state, subjects.filter { !$0.isKeyOrValue })
+        byTopicName = subjects.filter(\.isKeyOrValue)
         for subject in Set(subjects).union(state.configs.keys) {
             for topic in subject.topics {
                 byTopic[topic, default: []].append(contentsOf: [subject, state.resolvingAlias(subject)])
@@ -44,12 +46,13 @@ package struct RegistryExport {
 
     /// The subjects that are named after the topic or have one of the tags, each after its references.
     /// - Parameter isSample: other records may have other tags. If the topic has a type whose subject is a record name,
-    ///   it may then have any such type.
+    ///   it may then have any such type. The same holds for types of other topics, as in a dead-letter topic.
     package func versions(of topic: String, tags: Set<SchemaTag>, isSample: Bool) -> [Version] {
         let named = Set(byTopic[topic] ?? [])
         let others = tags.map { uses(of: $0).map(\.subject) }.filter { named.isDisjoint(with: $0) }.joined()
-        let subjects = named.union(others).union(
-            isSample && others.contains { !$0.isKeyOrValue } ? byRecordName : [])
+        var subjects = named.union(others)
+        if isSample, others.contains(where: { !$0.isKeyOrValue }) { subjects.formUnion(byRecordName) }
+        if isSample, others.contains(where: \.isKeyOrValue) { subjects.formUnion(byTopicName) }
         return subjects.sorted().compactMap(config) + versions(of: subjects)
     }
 
