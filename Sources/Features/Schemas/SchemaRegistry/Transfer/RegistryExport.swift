@@ -13,6 +13,8 @@ package struct RegistryExport {
         /// The highest id of its context.
         package let maxID: Int32
         package let isInDefaultContext: Bool
+        /// Its consumers already have to name its context.
+        package var isShadowed: Bool = false
         /// It must keep its number.
         package let isReferenced: Bool
         /// For `VersionImport`.
@@ -24,10 +26,12 @@ package struct RegistryExport {
     private let state: RegistryState
     private var byTopic: [String: [Subject]] = [:]
     private let byRecordName: [Subject]
+    private let byTopicName: [Subject]
 
     package init(_ state: RegistryState) {
         let subjects = state.subjects(in: .global)
         (self.state, byRecordName) = (state, subjects.filter { !$0.isKeyOrValue })
+        byTopicName = subjects.filter(\.isKeyOrValue)
         for subject in Set(subjects).union(state.configs.keys) {
             for topic in subject.topics {
                 byTopic[topic, default: []].append(contentsOf: [subject, state.resolvingAlias(subject)])
@@ -42,12 +46,13 @@ package struct RegistryExport {
 
     /// The subjects that are named after the topic or have one of the tags, each after its references.
     /// - Parameter isSample: other records may have other tags. If the topic has a type whose subject is a record name,
-    ///   it may then have any such type.
+    ///   it may then have any such type. The same holds for types of other topics, as in a dead-letter topic.
     package func versions(of topic: String, tags: Set<SchemaTag>, isSample: Bool) -> [Version] {
         let named = Set(byTopic[topic] ?? [])
         let others = tags.map { uses(of: $0).map(\.subject) }.filter { named.isDisjoint(with: $0) }.joined()
-        let subjects = named.union(others).union(
-            isSample && others.contains { !$0.isKeyOrValue } ? byRecordName : [])
+        var subjects = named.union(others)
+        if isSample, others.contains(where: { !$0.isKeyOrValue }) { subjects.formUnion(byRecordName) }
+        if isSample, others.contains(where: \.isKeyOrValue) { subjects.formUnion(byTopicName) }
         return subjects.sorted().compactMap(config) + versions(of: subjects)
     }
 
@@ -83,6 +88,7 @@ package struct RegistryExport {
                     name: "version \($0.version) of subject '\(key.subject)'",
                     maxID: state.highestID(in: key.subject.context),
                     isInDefaultContext: key.subject.isInDefaultContext,
+                    isShadowed: state.subject(shadowing: $0.id, of: key.subject) != nil,
                     isReferenced: referenced.contains(key), body: RegistryRecord.value($0, of: key.subject))
             }
         }
