@@ -29,6 +29,7 @@ from tiering import (
 BACKED_UP = TIERED | {"local.retention.ms": "-2"}
 # Ten fill a segment.
 LARGE = numbered(40, size=100_000)
+INTERVAL, COPY_RATE = "remote.storage.upload.interval.ms", "remote.log.manager.copy.max.bytes.per.second"
 GIVE_UP_BUCKET = ["--config=remote.storage.enable=false", "--config=remote.log.delete.on.disable=true"]
 
 
@@ -68,6 +69,10 @@ def stop_uploads(cluster):
     wait_restore_point(cluster)
     cluster.tool("topic", "alter", "t", "--config", "remote.log.copy.disable=true")
     wait_restore_point(cluster)
+
+
+def point_files(bucket):
+    return set(bucket.glob("*/restore/0*"))
 
 
 def recover(server):
@@ -400,3 +405,36 @@ def test_neither_a_returning_original_nor_a_reset_deletes_restored_records(start
     (tmp_path / "new").mkdir()
     assert "Then add --force" in restored.start().tool("cluster", "reset-bucket", "--yes", code=1)
     assert holds(bucket, b"value")
+
+
+@pytest.mark.parametrize("is_recovered", [False, True])
+def test_a_first_partial_point_keeps_the_transactions_of_the_original(start, bucket, tmp_path, is_recovered):
+    cluster, slowed = start(), {INTERVAL: 600_000, COPY_RATE: 1000}
+    for topic in "t", "slow":
+        cluster.create(topic, [[1]], BACKED_UP)
+    producer = transactional_producer(cluster, "writer")
+    producer.begin_transaction()
+    producer.produce("t", b"value")
+    producer.commit_transaction(30)
+    wait_restore_point(cluster)
+    cluster.stop()
+    if is_recovered:
+        cluster.servers[0].properties |= slowed
+        cluster.start()
+    else:
+        before, cluster = point_files(bucket), start(1, slowed)
+        eventually(lambda: point_files(bucket) - before, 30)
+        cluster.tool("cluster", "restore", "--from", f"file://{bucket}")
+        transactional_producer(cluster, "writer")
+    cluster.write("slow", {0: LARGE})
+    cluster.stop()
+    cluster.servers[0].properties[INTERVAL] = 1000
+    if is_recovered:
+        assert recover(cluster.servers[0]).returncode == 0
+    before = point_files(bucket)
+    cluster.start()
+    history = eventually(lambda: point_files(bucket) - before, 30).pop().parents[1].name
+    cluster.crash()
+    restored = start(at=tmp_path / "new")
+    restored.tool("cluster", "restore", "--from", f"file://{bucket}", f"--history={history}")
+    assert restored.values("t") == {0: [b"value"]}

@@ -51,18 +51,37 @@ final class PointAssembly {
         var point = point
         point.records += logs.sorted { $0.key < $1.key }.map { .remote(.log($0, $1)) }
         point.behind = behind
+        // A recovered log can use more of the original's objects than an entry from the original's point.
+        if !behind.isEmpty, image.remote.schedule.completeID == 0 {
+            point.records += image.remote.sources.map {
+                .remote(.source(RemoteSource(history: $0.history, url: $0.url, point: $0.point)))
+            }
+        }
         return point
     }
 
+    /// - Parameter sources: where they are now.
     @_optimize(none)
-    func keepTransactionsWhole(_ steps: BucketSteps, then next: @escaping () -> Void) {
+    func keepTransactionsWhole(sources: [RemoteSource], _ steps: BucketSteps, then next: @escaping () -> Void)
+    {
         guard !behind.isEmpty, image.topic(named: TopicName.transactionState) != nil,
             !Canary.splitsPartialTransactions.isChosen
         else { return next() }
         let first = { [self] in holdBack(to: [:], of: ClusterImage(), steps, then: next) }
-        guard let newest = image.remote.schedule.newest, let history = image.history else { return first() }
+        // After a restore or a recovery, the previous point is the original's.
+        let inherit: () -> Void = { [self] in
+            guard let source = sources.last(where: { $0.point != nil }), let name = source.point else {
+                return first()
+            }
+            let key = BucketLayout(source.history).points + name
+            steps.onRefusal(first).onDataLoss { _ in first() }.point(key, at: source.url) { [self] in
+                holdBack(to: $0.behind, of: $1, steps, then: next)
+            }
+        }
+        guard let newest = image.remote.schedule.newest, let history = image.history else { return inherit() }
         // After a reset, the bucket does not have it.
         steps.onNotFound(first).point(BucketLayout(history.id).points + newest.name) { [self] in
+            guard $1.remote.sources.count == sources.count else { return inherit() }
             holdBack(to: $0.behind, of: $1, steps, then: next)
         }
     }

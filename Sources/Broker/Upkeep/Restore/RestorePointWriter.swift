@@ -162,7 +162,8 @@ final class RestorePointWriter {
             steps.run { _ throws(RemoteError) in
                 try PointAssembly(parts, of: attempt, image)
             } then: { [unowned self] assembly in
-                assembly.keepTransactionsWhole(steps) { [unowned self] in
+                let sources = image.remote.sources.map(loop.broker.remote.located)
+                assembly.keepTransactionsWhole(sources: sources, steps) { [unowned self] in
                     steps.run { _ in
                         (assembly.fill(point).encode(), assembly.shortfall)
                     } then: { [unowned self] bytes, shortfall in
