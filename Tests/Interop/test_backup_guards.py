@@ -438,3 +438,20 @@ def test_a_first_partial_point_keeps_the_transactions_of_the_original(start, buc
     restored = start(at=tmp_path / "new")
     restored.tool("cluster", "restore", "--from", f"file://{bucket}", f"--history={history}")
     assert restored.values("t") == {0: [b"value"]}
+
+
+def test_a_trial_restore_deletes_no_uploads_of_a_recovered_cluster(start, bucket, tmp_path):
+    cluster = start(1, {INTERVAL: 600_000})
+    history = eventually(lambda: point_files(bucket), 30).pop().parents[1].name
+    cluster.create("t", [[1]], TIERED)
+    cluster.write("t", {0: [b"value"]})
+    wait_evicted(cluster, "t")
+    cluster.stop()
+    cluster.servers[0].properties[INTERVAL] = 1000
+    assert recover(cluster.servers[0]).returncode == 0
+    wait_restore_point(cluster.start())
+    trial = start(at=tmp_path / "trial")
+    trial.tool("cluster", "restore", "--from", f"file://{bucket}", f"--history={history}")
+    trial.tool("cluster", "restore", "--original-is-gone", "--force")
+    wait_collection(trial)
+    assert holds(bucket, b"value")

@@ -9,6 +9,7 @@ final class LeaseKeeper {
     private let loop: ControlEnvironment
     private var renewedAt: [UUID128: Instant] = [:]
     private var heartbeatAt: Instant?
+    private var claimedAt: Instant?
     private var failureLine: RepeatedLine = RepeatedLine()
 
     init(loop: ControlEnvironment) { self.loop = loop }
@@ -27,8 +28,22 @@ final class LeaseKeeper {
         }
     }
 
+    /// A recovered cluster also uses what was uploaded after the last restore point, which no lease can cover.
+    private func claimRecovered() {
+        guard let history = loop.image.history, isDue(claimedAt) else { return }
+        claimedAt = loop.now
+        for source in loop.image.remote.sources.suffix(Int(history.recoveries))
+        where !source.isOwned && source.url == nil {
+            loop.remote.send(.put(BucketLayout(source.history).claims + "\(history.id)", [])) {
+                [unowned self] in
+                if case .failure = $0 { claimedAt = nil }
+            }
+        }
+    }
+
     @_optimize(none)
     func renewIfDue() {
+        claimRecovered()
         for source in loop.image.remote.sources.map(loop.broker.remote.located) where !source.isOwned {
             guard let point = source.point, let own = loop.image.history?.id,
                 isDue(renewedAt[source.history])
