@@ -455,3 +455,19 @@ def test_a_trial_restore_deletes_no_uploads_of_a_recovered_cluster(start, bucket
     trial.tool("cluster", "restore", "--original-is-gone", "--force")
     wait_collection(trial)
     assert holds(bucket, b"value")
+
+
+def test_a_drill_on_a_copy_of_the_bucket_does_not_take_over_the_real_objects(start, bucket, tmp_path):
+    fill(start(), TIERED, [b"value"]).crash()
+    production = start(at=tmp_path / "new")
+    production.tool("cluster", "restore", "--from", f"file://{bucket}")
+    production.tool("cluster", "restore", "--original-is-gone", "--force")
+    wait_restore_point(production)
+    production.stop()
+    for name in "prod", "new":
+        shutil.copytree(tmp_path / name, tmp_path / "copy" / name)
+    drill = start(at=tmp_path / "drill")
+    drill.tool("cluster", "restore", "--from", f"file://{tmp_path}/copy/new")
+    command = "cluster", "restore", "--original-is-gone", "--force"
+    assert "is a copy" in drill.tool(*command, code=1)
+    drill.tool(*command, f"--history={next(bucket.glob('*/topics')).parent.name}")

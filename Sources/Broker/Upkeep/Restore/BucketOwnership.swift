@@ -43,8 +43,10 @@ package struct BucketOwnership {
         let sources = remote.sources.filter { !$0.isOwned }.map(loop.broker.remote.located)
         let earlier = sources.dropLast().prefix { $0.history != oldestGone }
         inSequence(force ? earlier : sources[...], force ? requireGoneAncestor : requireGone) {
-            inSequence(sources[...], { claim($0, force: force, then: $1) }) {
-                submit(.ownSources)
+            inSequence(sources.dropFirst(), { requireGoneIfCopied($0, ancestors: earlier, then: $1) }) {
+                inSequence(sources[...], { claim($0, force: force, then: $1) }) {
+                    submit(.ownSources)
+                }
             }
         }
     }
@@ -99,6 +101,30 @@ package struct BucketOwnership {
                     MetadataError(
                         .policyViolation,
                         "The original was itself a copy of history \(source.history), whose cluster may still run and would lose its objects. If that is gone too, add --history=\(source.history)."
+                    ))
+            }
+        }
+    }
+
+    /// A copy of a bucket still refers to the real objects of its ancestors, but its heartbeat is stale.
+    @_optimize(none)
+    private func requireGoneIfCopied(
+        _ source: RemoteSource, ancestors: ArraySlice<RemoteSource>, then next: @escaping () -> Void
+    ) {
+        guard let shared = ancestors.prefix(while: { $0 != source }).first(where: { $0.url != source.url })
+        else { return next() }
+        let (key, readAt) = (BucketLayout(source.history).heartbeat, source.url ?? loop.configs.remote.url)
+        let steps = self.steps.onRefusal(next).onDataLoss { _ in next() }
+        steps.send(.get(key, nil), at: source.url) { copy in
+            guard let url = Lease.url(inHeartbeat: copy.bytes),
+                url.split(separator: "/") != readAt.split(separator: "/")
+            else { return next() }
+            steps.send(.get(key, nil), at: url) {
+                guard Lease.expiry(in: $0.bytes) > loop.turn.now.expiryTime else { return next() }
+                completion(
+                    MetadataError(
+                        .policyViolation,
+                        "\(readAt) is a copy. The cluster at \(url) may still run, and would lose its objects at \(shared.url ?? loop.configs.remote.url). If it is gone, add --force --history=\(shared.history)."
                     ))
             }
         }

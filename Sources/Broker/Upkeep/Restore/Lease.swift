@@ -16,9 +16,18 @@ struct Lease {
         .put(key(in: history), Self.contents(on: loop))
     }
 
-    static func contents(on loop: ControlEnvironment) -> [UInt8] {
+    /// - Parameter url: where a heartbeat is written, so that a copy of the bucket can be recognised.
+    static func contents(on loop: ControlEnvironment, url: String? = nil) -> [UInt8] {
         ChecksummedFile.encode {
             $0.put(zigzag: loop.turn.now.timestamp.milliseconds + loop.configs.remote.leaseMs)
+            if let url { $0.put(url) }
+        }
+    }
+
+    static func url(inHeartbeat bytes: [UInt8]) -> String? {
+        ChecksummedFile.decode(bytes) { input -> String in
+            _ = try input.zigzag64()
+            return try input.string()
         }
     }
 

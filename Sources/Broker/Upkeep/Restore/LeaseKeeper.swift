@@ -22,8 +22,8 @@ final class LeaseKeeper {
     func sendHeartbeatIfDue() {
         guard isDue(heartbeatAt), let history = loop.image.history else { return }
         heartbeatAt = loop.now
-        loop.remote.send(.put(BucketLayout(history.id).heartbeat, Lease.contents(on: loop))) {
-            [unowned self] in
+        let contents = Lease.contents(on: loop, url: loop.configs.remote.url)
+        loop.remote.send(.put(BucketLayout(history.id).heartbeat, contents)) { [unowned self] in
             if case .failure = $0 { heartbeatAt = nil }
         }
     }
