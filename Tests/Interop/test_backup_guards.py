@@ -471,3 +471,22 @@ def test_a_drill_on_a_copy_of_the_bucket_does_not_take_over_the_real_objects(sta
     command = "cluster", "restore", "--original-is-gone", "--force"
     assert "is a copy" in drill.tool(*command, code=1)
     drill.tool(*command, f"--history={next(bucket.glob('*/topics')).parent.name}")
+
+
+def test_a_point_does_not_promise_a_topic_that_was_tiered_during_its_uploads(start, bucket, tmp_path):
+    cluster = start(1, {INTERVAL: 8000, COPY_RATE: 100_000})
+    cluster.create("slow", [[1]] * 4, BACKED_UP)
+    cluster.create("t", [[1]])
+    cluster.write("t", {0: [b"value"]})
+    eventually(lambda: point_files(bucket), 30)
+    cluster.write("slow", {partition: [b"slow" * 15_000] for partition in range(4)})
+    eventually(lambda: holds(bucket, b"slowslow"), 30, every=0.05)
+    cluster.tool("topic", "alter", "t", "--config=remote.storage.enable=true")
+    before = point_files(bucket)
+    eventually(lambda: point_files(bucket) - before, 30)
+    cluster.crash()
+    restored = start(at=tmp_path / "new")
+    address = restored.servers[0].bootstrap
+    result = needletail("cluster", "restore", "--from", f"file://{bucket}", "--bootstrap", address)
+    is_reported = "t-0" in result.stderr or "not tiered" in result.stdout
+    assert is_reported or restored.values("t") == {0: [b"value"]}
