@@ -29,6 +29,7 @@ from tiering import (
 BACKED_UP = TIERED | {"local.retention.ms": "-2"}
 # Ten fill a segment.
 LARGE = numbered(40, size=100_000)
+INTERVAL, COPY_RATE = "remote.storage.upload.interval.ms", "remote.log.manager.copy.max.bytes.per.second"
 GIVE_UP_BUCKET = ["--config=remote.storage.enable=false", "--config=remote.log.delete.on.disable=true"]
 
 
@@ -68,6 +69,10 @@ def stop_uploads(cluster):
     wait_restore_point(cluster)
     cluster.tool("topic", "alter", "t", "--config", "remote.log.copy.disable=true")
     wait_restore_point(cluster)
+
+
+def point_files(bucket):
+    return set(bucket.glob("*/restore/0*"))
 
 
 def recover(server):
@@ -400,3 +405,88 @@ def test_neither_a_returning_original_nor_a_reset_deletes_restored_records(start
     (tmp_path / "new").mkdir()
     assert "Then add --force" in restored.start().tool("cluster", "reset-bucket", "--yes", code=1)
     assert holds(bucket, b"value")
+
+
+@pytest.mark.parametrize("is_recovered", [False, True])
+def test_a_first_partial_point_keeps_the_transactions_of_the_original(start, bucket, tmp_path, is_recovered):
+    cluster, slowed = start(), {INTERVAL: 600_000, COPY_RATE: 1000}
+    for topic in "t", "slow":
+        cluster.create(topic, [[1]], BACKED_UP)
+    producer = transactional_producer(cluster, "writer")
+    producer.begin_transaction()
+    producer.produce("t", b"value")
+    producer.commit_transaction(30)
+    wait_restore_point(cluster)
+    cluster.stop()
+    if is_recovered:
+        cluster.servers[0].properties |= slowed
+        cluster.start()
+    else:
+        before, cluster = point_files(bucket), start(1, slowed)
+        eventually(lambda: point_files(bucket) - before, 30)
+        cluster.tool("cluster", "restore", "--from", f"file://{bucket}")
+        transactional_producer(cluster, "writer")
+    cluster.write("slow", {0: LARGE})
+    cluster.stop()
+    cluster.servers[0].properties[INTERVAL] = 1000
+    if is_recovered:
+        assert recover(cluster.servers[0]).returncode == 0
+    before = point_files(bucket)
+    cluster.start()
+    history = eventually(lambda: point_files(bucket) - before, 30).pop().parents[1].name
+    cluster.crash()
+    restored = start(at=tmp_path / "new")
+    restored.tool("cluster", "restore", "--from", f"file://{bucket}", f"--history={history}")
+    assert restored.values("t") == {0: [b"value"]}
+
+
+def test_a_trial_restore_deletes_no_uploads_of_a_recovered_cluster(start, bucket, tmp_path):
+    cluster = start(1, {INTERVAL: 600_000})
+    history = eventually(lambda: point_files(bucket), 30).pop().parents[1].name
+    cluster.create("t", [[1]], TIERED)
+    cluster.write("t", {0: [b"value"]})
+    wait_evicted(cluster, "t")
+    cluster.stop()
+    cluster.servers[0].properties[INTERVAL] = 1000
+    assert recover(cluster.servers[0]).returncode == 0
+    wait_restore_point(cluster.start())
+    trial = start(at=tmp_path / "trial")
+    trial.tool("cluster", "restore", "--from", f"file://{bucket}", f"--history={history}")
+    trial.tool("cluster", "restore", "--original-is-gone", "--force")
+    wait_collection(trial)
+    assert holds(bucket, b"value")
+
+
+def test_a_drill_on_a_copy_of_the_bucket_does_not_take_over_the_real_objects(start, bucket, tmp_path):
+    fill(start(), TIERED, [b"value"]).crash()
+    production = start(at=tmp_path / "new")
+    production.tool("cluster", "restore", "--from", f"file://{bucket}")
+    production.tool("cluster", "restore", "--original-is-gone", "--force")
+    wait_restore_point(production)
+    production.stop()
+    for name in "prod", "new":
+        shutil.copytree(tmp_path / name, tmp_path / "copy" / name)
+    drill = start(at=tmp_path / "drill")
+    drill.tool("cluster", "restore", "--from", f"file://{tmp_path}/copy/new")
+    command = "cluster", "restore", "--original-is-gone", "--force"
+    assert "is a copy" in drill.tool(*command, code=1)
+    drill.tool(*command, f"--history={next(bucket.glob('*/topics')).parent.name}")
+
+
+def test_a_point_does_not_promise_a_topic_that_was_tiered_during_its_uploads(start, bucket, tmp_path):
+    cluster = start(1, {INTERVAL: 8000, COPY_RATE: 100_000})
+    cluster.create("slow", [[1]] * 4, BACKED_UP)
+    cluster.create("t", [[1]])
+    cluster.write("t", {0: [b"value"]})
+    eventually(lambda: point_files(bucket), 30)
+    cluster.write("slow", {partition: [b"slow" * 15_000] for partition in range(4)})
+    eventually(lambda: holds(bucket, b"slowslow"), 30, every=0.05)
+    cluster.tool("topic", "alter", "t", "--config=remote.storage.enable=true")
+    before = point_files(bucket)
+    eventually(lambda: point_files(bucket) - before, 30)
+    cluster.crash()
+    restored = start(at=tmp_path / "new")
+    address = restored.servers[0].bootstrap
+    result = needletail("cluster", "restore", "--from", f"file://{bucket}", "--bootstrap", address)
+    is_reported = "t-0" in result.stderr or "not tiered" in result.stdout
+    assert is_reported or restored.values("t") == {0: [b"value"]}

@@ -23,7 +23,6 @@ package final class Broker: Sendable {
     package let earlyCopies = EarlyCopies()
     package let throttles = ReplicationThrottles()
     package let quotas: QuotaBuckets
-    package let fetchSessionSlots: FetchSessionSlots
     package let startupSecurity: StartupSecurity = StartupSecurity()
 
     package init(
@@ -32,7 +31,6 @@ package final class Broker: Sendable {
     ) {
         self.quorum = quorum
         quotas = QuotaBuckets(config.quotas)
-        fetchSessionSlots = FetchSessionSlots(limit: config.fetchSessionSlots)
         readiness = Readiness(of: config.nodeID, electionWaitMs: config.quorum.electionWaitMs)
         health = NodeHealth(sessionTimeoutMs: config.quorum.brokerSessionMs)
         clock = ClusterClock(toleranceMs: config.quorum.clockSkewMaxMs)

@@ -16,5 +16,9 @@ package struct ProduceFetchFeature: Feature {
         ]
     }
 
-    package init(broker: Broker) {}
+    private let sessions: FetchSessionSlots
+
+package init(broker: Broker) { sessions = FetchSessionSlots(limit: broker.config.fetchSessionSlots) }
+
+package func start(on services: DataServices) { services.loop.registry.add(sessions) }
 }

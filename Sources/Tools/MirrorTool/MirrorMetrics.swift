@@ -75,12 +75,10 @@ final class MirrorMetrics {
         func age(_ instant: Instant) -> Double { Double(time.milliseconds(since: instant)) / 1000 }
         let topics = state.topics.sorted { $0.key < $1.key }
         var page = MetricsPage()
-        page.gauge(
-            "mirror_lag_records", "Offsets that the source had at its last response and the target lacks.",
-            byTopic: topics.map { ($0.key, Double($0.value.lag)) })
-        page.gauge(
-            "mirror_lag_seconds", "Age of the newest state of the source that the target has completely.",
-            byTopic: topics.map { ($0.key, age($0.value.completeAt)) })
+        page.add(.gauge, "mirror_lag_records", "Offsets that the source had at its last response and the target lacks.",
+            by: ["topic"], topics.map { ([$0.key], Double($0.value.lag)) })
+        page.add(.gauge, "mirror_lag_seconds", "Age of the newest state of the source that the target has completely.",
+            by: ["topic"], topics.map { ([$0.key], age($0.value.completeAt)) })
         page.gauge(
             "mirror_last_sync_age_seconds",
             "Time since topics, configs, ACLs and offsets were last copied without a problem.",

@@ -18,8 +18,8 @@ final class FetchSessions {
     init(loop: LoopEnvironment, watches: FetchWatches) {
         self.loop = loop
         self.watches = watches
-        cache = FetchSessionCache(slots: loop.broker.fetchSessionSlots)
-        directory = loop.broker.fetchSessionSlots.directory.get { FetchSessionDirectory() }
+        let slots: FetchSessionSlots = loop.registry.part()
+(cache, directory) = (FetchSessionCache(slots: slots), slots.directory)
     }
 
     /// Nil unless another loop has the session. The caller must pass the result to `move`.

@@ -8,7 +8,8 @@ import Vocabulary
 
 /// What the console and its API need of the node.
 package struct ConsoleHost: Sendable {
-    package let broker: Broker
+    package let features: Features
+package var broker: Broker { features.broker }
     package let reactor: Reactor
     package let access: APIAccess
     package let originGuard: OriginGuard
@@ -18,7 +19,8 @@ package struct ConsoleHost: Sendable {
 
 /// Divides the HTTP port's requests between the console and the operator routes.
 struct HTTPRoutes {
-    private let broker: Broker
+    private let features: Features
+private let broker: Broker
     private let reactor: Reactor
     private let state: NodeState
     private let httpListener: Listener?
@@ -27,8 +29,9 @@ struct HTTPRoutes {
     private let audit: HTTPAudit
     private let configs: EffectiveConfigs
 
-    init(_ broker: Broker, _ reactor: Reactor, _ state: NodeState, settings: BrokerSettings, logger: Logger) {
-        (self.broker, self.reactor, self.state, httpListener) = (
+    init(_ features: Features, _ reactor: Reactor, _ state: NodeState, settings: BrokerSettings, logger: Logger) {
+        (self.features, broker) = (features, features.broker)
+(self.reactor, self.state, httpListener) = (reactor, state, settings.httpListener) = (
             broker, reactor, state, settings.httpListener
         )
         // The admin clients of a controller-only node are those of its controller listeners.
@@ -48,7 +51,7 @@ struct HTTPRoutes {
 
         let access = APIAccess(broker, authenticator, policy, audit, isOnLoopback: Self.isLoopback(host))
         return ConsoleHost(
-            broker: broker, reactor: reactor, access: access, originGuard: originGuard,
+            features: features, reactor: reactor, access: access, originGuard: originGuard,
             connectionsMax: connectionsMax
         ) { [state] in state.phase == .ready }
     }
@@ -59,7 +62,7 @@ struct HTTPRoutes {
         let consoleHost = host(at: httpListener, connectionsMax: connectionsMax)
         let (originGuard, access) = (consoleHost.originGuard, consoleHost.access)
         let operatorRoutes = Console.routes(
-            broker, reactor, limits, state, access: HTTPAccess(broker, authenticator, policy, audit))
+            features, reactor, limits, state, access: HTTPAccess(broker, authenticator, policy, audit))
         let consoleRoutes = configs.isOn("http.console.enable") ? console?(consoleHost) : nil
 
         let consoleIsOff = HTTPServer.Answer.error(

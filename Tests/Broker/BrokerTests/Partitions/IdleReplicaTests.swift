@@ -88,7 +88,7 @@ struct IdleReplicaTests {
 
     @Test func `only sessions from before a follower's last registration are abandoned`() throws {
         var (cache, random) = (
-            FetchSessionCache(slots: harness.broker.fetchSessionSlots), SeededGenerator(seed: 1)
+            FetchSessionCache(slots: harness.loops[0].services.part()), SeededGenerator(seed: 1)
         )
         let openers: [(follower: BrokerID?, epoch: Int64)] = [(2, 6), (2, 7), (2, -1), (3, 1), (nil, -1)]
         let ids = openers.map { follower, epoch in
