@@ -100,7 +100,9 @@ let modules: [Module] = [
     Module("Cluster/Consensus", uses: "Vocabulary"),
     Module("Cluster/Coordination", optimize: .size, uses: "HashTreeCollections Vocabulary"),
     Module("Cluster/Metadata", optimize: .size, uses: "HashTreeCollections Vocabulary"),
-    Module("Cluster/Quorum", optimize: .size, uses: "Authentication BrokerRuntime CommitLog Consensus Coordination Cryptography HashTreeCollections Metadata Partitions Ports Records Vocabulary"),
+    Module("Cluster/MetadataLog", optimize: .size, uses: "BrokerRuntime CommitLog Consensus Coordination Metadata Partitions Ports Records Vocabulary"),
+    Module("Cluster/Peers", optimize: .size, uses: "Authentication BrokerRuntime Consensus Coordination Metadata MetadataLog Vocabulary"),
+    Module("Cluster/Quorum", optimize: .size, uses: "BrokerRuntime CommitLog Consensus Coordination Cryptography HashTreeCollections Metadata MetadataLog Partitions Peers Ports Vocabulary"),
 
     Module("Broker/AdminAPIs", optimize: .off, uses: "BrokerRuntime CommitLog Consensus HashTreeCollections Messages Metadata Partitions Ports Quorum Requests Telemetry Upkeep Vocabulary"),
     Module("Broker/BrokerRuntime", uses: "Authentication CommitLog Coordination Coordinators Cryptography HashTreeCollections Messages Metadata Partitions Ports Principals RemoteLog Vocabulary Wire"),
@@ -116,6 +118,7 @@ let modules: [Module] = [
 
     Module("Features/Groups/GroupAPIs", optimize: .size, uses: "BrokerRuntime Client CommitLog CoordinatorRuntime Coordinators Groups HashTreeCollections Messages Metadata Partitions Records RemoteLog Replication Requests Shares Vocabulary Wire"),
     Module("Features/Groups/Groups", optimize: .size, uses: "Coordinators HashTreeCollections HeapModule Messages Metadata Vocabulary Wire"),
+    Module("Features/Health/HealthChecks", optimize: .cold, uses: "BrokerRuntime Consensus HashTreeCollections Metadata MetadataLog Partitions Peers Ports Quorum Vocabulary"),
     Module("Features/Queues/ShareAPIs", optimize: .size, uses: "BrokerRuntime Client CommitLog CoordinatorRuntime Messages Metadata Partitions Records RemoteLog Replication Requests Shares Vocabulary Wire"),
     Module("Features/Queues/Shares", uses: "Coordinators HashTreeCollections HeapModule Messages Metadata Vocabulary Wire"),
     Module("Features/Schemas/AvroSchemas", uses: "JSONValues SchemaModel Vocabulary"),

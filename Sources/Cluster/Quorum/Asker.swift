@@ -1,3 +1,4 @@
+import Peers
 import Vocabulary
 
 /// Who waits for an answer of the leader's: one case for each part that asks.

@@ -1,5 +1,7 @@
 import BrokerRuntime
 import Consensus
+import MetadataLog
+import Peers
 import Vocabulary
 
 /// Questions to the leader, wherever it is, and their answers.
@@ -13,7 +15,7 @@ final class LeaderQuestions {
         let until: Instant
     }
 
-    private let office: Office
+    private let leadership: Leadership
     private let replica: LogReplica
     private let links: PeerLinks
     private let state: ClusterState
@@ -33,8 +35,8 @@ final class LeaderQuestions {
     /// How long a question waits for a leader to be known.
     private static let keptMs: Int64 = 5000
 
-    init(_ office: Office, _ replica: LogReplica, _ links: PeerLinks, _ state: ClusterState, firstID: UInt64, turn: LoopTurn) {
-        self.office = office
+    init(_ leadership: Leadership, _ replica: LogReplica, _ links: PeerLinks, _ state: ClusterState, firstID: UInt64, turn: LoopTurn) {
+        self.leadership = leadership
         self.replica = replica
         self.links = links
         self.state = state
@@ -50,7 +52,7 @@ final class LeaderQuestions {
 
     private func ask(_ question: PeerQuestion, for asker: Asker, until: Instant) {
         if replica.failure != nil { return answer(asker, .notLeader) }
-        if office.isServing, !waitsForTransfer(question) { return office.decide(question, for: asker) }
+        if let controller = leadership.serving, !waitsForTransfer(question) { return controller.handle(question, for: asker) }
         // Who was asked by another broker passes nothing on: that one will learn who leads.
         if case .peer = asker, !replica.isLeading { return answer(asker, .notLeader) }
         if let link = findLink(), question.isUrgent || unsent.isEmpty && links.hasRoom(link) {
@@ -74,7 +76,7 @@ final class LeaderQuestions {
     func closed(_ connection: UInt64) { giveUp { $0 == connection } }
 
     /// The leader is this broker, or can be told something.
-    var isLeaderInReach: Bool { office.isServing || findLink() != nil }
+    var isLeaderInReach: Bool { leadership.isServing || findLink() != nil }
 
     /// While the leadership is handed over nothing is proposed: who takes it over must have all there is, or the others will not vote
     /// for it (thesis §3.10).

@@ -4,6 +4,8 @@ import Coordination
 import Cryptography
 import HashTreeCollections
 import Metadata
+import MetadataLog
+import Peers
 import Ports
 import Vocabulary
 
@@ -39,7 +41,7 @@ package final class Membership {
     private let config: BrokerConfig
     private let state: ClusterState
     private let replica: LogReplica
-    private let office: Office
+    private let leadership: Leadership
     private let questions: LeaderQuestions
     private let shared: QuorumShared
     private let turn: LoopTurn
@@ -48,7 +50,7 @@ package final class Membership {
     /// What the broker wants to be known as.
     private var broker: NewBroker?
     /// It was in once: a session that ends is asked for anew.
-    private(set) var wasIn = false
+    package private(set) var wasIn = false
     private var isCorrecting = false
     private var correction: VoterCorrection
     /// Sessions whose clients said something since the leader was told last.
@@ -60,7 +62,7 @@ package final class Membership {
     /// A leader that led then knows of every client that this broker had heard from until then.
     private var answeredAt: Instant
     private let startedAt: Instant
-    private(set) var freshness = MetadataFreshness()
+    package private(set) var freshness = MetadataFreshness()
     /// Like `answeredAt`, and this broker has also applied what was committed then.
     var vouchedAt: Instant { freshness.confirmedAt ?? startedAt }
 
@@ -68,13 +70,13 @@ package final class Membership {
     package static let unheardMaxMs: Int64 = 3000
 
     init(
-        _ config: BrokerConfig, _ state: ClusterState, _ replica: LogReplica, _ office: Office, _ questions: LeaderQuestions,
+        _ config: BrokerConfig, _ state: ClusterState, _ replica: LogReplica, _ leadership: Leadership, _ questions: LeaderQuestions,
         _ shared: QuorumShared, turn: LoopTurn
     ) {
         self.config = config
         self.state = state
         self.replica = replica
-        self.office = office
+        self.leadership = leadership
         self.questions = questions
         self.shared = shared
         self.turn = turn
@@ -84,7 +86,7 @@ package final class Membership {
     }
 
     /// This broker's own session.
-    var session: Int64? { if case .in(let session) = standing { session } else { nil } }
+    package var session: Int64? { if case .in(let session) = standing { session } else { nil } }
 
     /// The leader may be heard, and not hear us.
     var isUnheard: Bool { turn.now.instant >= answeredAt.adding(milliseconds: Self.unheardMaxMs) }
@@ -210,8 +212,8 @@ package final class Membership {
     }
 
     private func handOver() {
-        guard replica.isLeading, replica.voters.voters.count > 1 else { return shared.left() }
-        office.handOver(for: .membership(.handOver))
+        guard replica.isLeading, replica.voters.voters.count > 1, let controller = leadership.controller else { return shared.left() }
+        controller.voters.transfer(to: nil, for: .membership(.handOver))
     }
 
     // MARK: - Answers

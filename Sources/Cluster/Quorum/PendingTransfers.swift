@@ -1,5 +1,6 @@
 import BrokerRuntime
 import Metadata
+import Peers
 import Vocabulary
 
 /// Operators' leadership transfers that have no result yet.

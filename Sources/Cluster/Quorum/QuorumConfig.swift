@@ -1,5 +1,7 @@
 import Consensus
 package import Coordination
+import MetadataLog
+package import Peers
 import Vocabulary
 
 /// What stands in `/zookeeper/config`: a line for each member, then the zxid that wrote it.

@@ -3,6 +3,8 @@ import Consensus
 package import Coordination
 import HashTreeCollections
 import Metadata
+import MetadataLog
+package import Peers
 import Ports
 package import Vocabulary
 
@@ -25,7 +27,7 @@ extension QuorumMember {
     package var isBehind: Bool { membership.freshness.lagMs(at: turn.now.instant) > 0 }
     package var isLeaderKnown: Bool { replica.leader != nil }
     /// Another broker leads, or this one, and it decides already.
-    package var hasLeader: Bool { office.isServing || replica.leader.map { $0 != replica.me } ?? false }
+    package var hasLeader: Bool { leadership.isServing || replica.leader.map { $0 != replica.me } ?? false }
 
     /// What a change of the members comes to for the voters; nil: they stay as they are.
     ///

@@ -1,6 +1,7 @@
 import Consensus
 import Coordination
 import Metadata
+import MetadataLog
 package import Vocabulary
 
 /// What checkers see of a replica from outside its loop, without touching it. Not for other threads.

@@ -2,6 +2,8 @@ package import BrokerRuntime
 import Consensus
 package import Coordination
 package import Metadata
+import MetadataLog
+package import Peers
 import Vocabulary
 
 /// Requests of this broker's other loops that are not answered yet.

@@ -3,6 +3,7 @@ package import CommitLog
 import Consensus
 import Coordination
 import Metadata
+import MetadataLog
 import Ports
 import Vocabulary
 
@@ -10,7 +11,7 @@ extension QuorumMember {
     /// Brings up the quorum loop on what its directory holds: the newest snapshot is read, and the log behind it.
     @_optimize(none)
     package static func start(
-        _ broker: Broker, _ directory: LogDirectory, seed: UInt64, turn: LoopTurn
+        _ broker: Broker, _ directory: LogDirectory, monitor: any QuorumMonitor.Type, seed: UInt64, turn: LoopTurn
     ) throws(StartError) -> QuorumMember {
         let config = broker.config
         let me = ReplicaKey(id: config.nodeID, directory: directory.identity.directoryID)
@@ -42,13 +43,13 @@ extension QuorumMember {
         // Each start has its own ids even where the seed is the same: the log has grown since.
         let stateSeed = chance.next() ^ UInt64(bitPattern: found.log.endOffset.value &+ 1) &* 0xD6E8_FEB8_6659_FD93
         let state = ClusterState(found.state, at: found.restored.snapshot.end, config, seed: stateSeed)
+        let users = bootstrap.flatMap { $0.isInitialVoter ? $0.users : nil } ?? []
         let member: QuorumMember
         do throws(LogError) {
-            member = try QuorumMember(broker, found, storage, state, me: me, chance: chance, turn: turn)
+            member = try QuorumMember(broker, found, storage, state, me: me, bootstrapUsers: users, monitor: monitor, chance: chance, turn: turn)
         } catch {
             throw StartError("Cannot reset the metadata log to the end of its snapshot: \(error)")
         }
-        if let bootstrap, bootstrap.isInitialVoter { member.office.bootstrapUsers = bootstrap.users }
         for warning in found.warnings { turn.log(.warning, "The metadata log needed repair.", [("reason", warning)]) }
         let replica = member.replica
         turn.log(

@@ -4,12 +4,14 @@ import Consensus
 package import Coordination
 import HashTreeCollections
 import Metadata
+package import MetadataLog
 package import Partitions
+package import Peers
 package import Vocabulary
 
 /// This broker's part in the quorum that keeps the cluster's metadata and the znodes.
 ///
-/// The way of a change: asked here or by another broker (`LeaderQuestions`) → decided on the leader (`Office`) → in the log and on its way to
+/// The way of a change: asked here or by another broker (`LeaderQuestions`) → decided on the leader (`ActiveController`) → in the log and on its way to
 /// the others (`LogReplica`, `PeerLinks`) → committed → applied on every broker (`ClusterState`) → answered by the broker that was asked.
 ///
 /// Each part may call those made before it. What it has for others stands in a row of its own, and `settle` carries it there.
@@ -19,11 +21,11 @@ package final class QuorumMember {
     let turn: LoopTurn
     package let state: ClusterState
     let replica: LogReplica
-    let office: Office
+    let leadership: Leadership
     let links: PeerLinks
     let questions: LeaderQuestions
     let membership: Membership
-    private let health: HealthExchange
+    private let health: any QuorumMonitor
     var requests = QuorumRequests()
     private var lostBrokers = LostBrokers()
     /// The leader's commit offset when contact was regained. The broker may have been fenced below it.
@@ -40,7 +42,7 @@ package final class QuorumMember {
     @_optimize(none)
     init(
         _ broker: Broker, _ found: QuorumFound, _ storage: StorageGuard, _ state: ClusterState, me: ReplicaKey,
-        chance: SeededGenerator, turn: LoopTurn
+        bootstrapUsers: [ScramUserCredential], monitor: any QuorumMonitor.Type, chance: SeededGenerator, turn: LoopTurn
     ) throws(LogError) {
         self.chance = chance
         self.state = state
@@ -52,12 +54,12 @@ package final class QuorumMember {
         announced = state.metadata.committed.history
         replica = LogReplica(me, found, storage, config.quorum, chance: self.chance.split(), turn: turn)
         try replica.alignLog()
-        office = Office(config, clusterID: clusterID, state, replica, turn: turn)
+        leadership = Leadership(ControllerContext(broker, bootstrapUsers: bootstrapUsers, state, replica))
         links = PeerLinks(me, clusterID: clusterID, config, chance: self.chance.split(), turn: turn)
-        questions = LeaderQuestions(office, replica, links, state, firstID: self.chance.next(), turn: turn)
+        questions = LeaderQuestions(leadership, replica, links, state, firstID: self.chance.next(), turn: turn)
         membership = Membership(
-            config, state, replica, office, questions, broker.quorum, turn: turn)
-        health = HealthExchange(broker, office, links, membership, turn: turn)
+            config, state, replica, leadership, questions, broker.quorum, turn: turn)
+        health = monitor.init(broker, state, replica, leadership, links, membership)
         links.aim(at: replica.voters, leader: nil)
         shareVoters()
     }
@@ -76,7 +78,7 @@ package final class QuorumMember {
         links.dialWhatIsDue()
         questions.expire()
         health.advance()
-        office.advance(session: membership.session)
+        leadership.serving?.advance(session: membership.session)
         lookForLostBrokers()
         membership.advance()
         let isBusy = replica.keepSnapshots(of: state)
@@ -93,18 +95,18 @@ package final class QuorumMember {
         let asReplica = replica.nextWake
         // One that takes no part has nothing to be in time for but its connections.
         let asMember = asReplica == nil ? nil : min(membership.nextWake, health.nextWake, watch.nextWarning ?? .distantFuture)
-        return [asReplica, asMember, office.nextWake, links.nextDial, office.isServing ? lostBrokers.nextLook : nil, questions.nextExpiry, requests.transfers.nextDeadline].compactMap { $0 }.min()
+        return [asReplica, asMember, leadership.serving?.nextWake, links.nextDial, leadership.isServing ? lostBrokers.nextLook : nil, questions.nextExpiry, requests.transfers.nextDeadline].compactMap { $0 }.min()
     }
 
     /// The leader has no connection to some: their processes may be gone.
     private func lookForLostBrokers() {
         guard let due = lostBrokers.nextLook, due <= turn.now.instant else { return }
         guard replica.isLeading else { return lostBrokers.forget() }
-        guard office.isServing else { return }  // Soon.
+        guard leadership.isServing else { return }  // Soon.
         let image = state.metadata.committed
         let lost = image.brokersByID.filter { !$0.isFenced && $0.id != config.nodeID && !links.isLinked(to: $0.id) }
         let reachable = lost.compactMap { broker -> (id: BrokerID, address: PeerAddress)? in
-            let voter = replica.voters.voters.first { $0.key.id == broker.id }
+            let voter = replica.voters.voter(broker.id)
             let address = voter.map { PeerAddress(host: $0.host, port: $0.port) } ?? image.ownAddress(of: broker)
             return address.map { (broker.id, $0) }
         }
@@ -113,7 +115,7 @@ package final class QuorumMember {
 
     /// The end of a turn: what was decided in it goes to the log, to the others, and to the disk by one sync.
     package func endTurn() {
-        office.flush()
+        leadership.controller?.proposer.flush()
         settle()
         replica.takeSync()
         settle()
@@ -163,7 +165,7 @@ package final class QuorumMember {
 
     package func dialFailed(_ token: UInt64, _ failure: DialFailure) {
         guard let id = lostBrokers.ended(token) else { return links.dialFailed(token, failure) }
-        if failure.isRefused, !links.isLinked(to: id) { office.processEnded(of: id) }
+        if failure.isRefused, !links.isLinked(to: id) { leadership.serving?.brokers.connectionRefused(by: id) }
     }
 
     /// Whether a frame may announce that length.
@@ -217,7 +219,7 @@ package final class QuorumMember {
     private func greeted(_ link: PeerLink, _ hello: PeerHello) {
         guard let greeting = links.greeted(link, hello, voters: replica.voters, lineage) else { return }
         if case .conflict(let conflict) = greeting { return stopIfOutvoted(conflict, by: hello) }
-        if let details = hello.details { replica.checkStorage(against: details) }
+        if let details = hello.details { replica.checkStorage(peerEpochs: details.storageEpochs, isPeerEmpty: details.isLogEmpty) }
         guard case .connected(let key) = greeting else { return }
         shared.lostPeers.connected(key.id)
         if replica.leader == nil {
@@ -255,7 +257,7 @@ package final class QuorumMember {
         if replica.voters.voters.count == 2, link.voterCount == 2 { links.send(.raft(RaftMessage(term: message.term, message.body), payload: []), on: link) }
     }
 
-    private func replicate(to key: ReplicaKey) { links.send(to: key) { replica.nextFrame(to: key) } }
+    private func replicate(to key: ReplicaKey) { links.send(to: key) { replica.nextMessage(to: key).map { .raft($0, payload: $1) } } }
 
     // MARK: - From part to part
 
@@ -270,7 +272,7 @@ package final class QuorumMember {
     /// What is for this broker's own comes last: it is given on the state that shows it.
     func settle() {
         while true {
-            if let (asker, answer) = office.takeAnswer() {
+            if let (asker, answer) = leadership.context.takeResponse() {
                 questions.answer(asker, answer)
             } else if let news = replica.takeNews() {
                 handle(news)
@@ -289,17 +291,17 @@ package final class QuorumMember {
         case .committed(let entries): apply(entries)
         case .replaced(let snapshot): replaceState(by: snapshot)
         case .leaderChanged: leaderChanged()
-        case .resigned: office.leaderChanged()
+        case .resigned: leadership.leaderChanged()
         case .wasDeaf: links.closeAll()
-        case .readReady(let id, let index): office.proved(id, index)
-        case .readRefused(let id): office.refused(id)
-        case .votersWanted(let voters): office.proposeVoters(voters)
+        case .readReady(let id, let index): leadership.controller?.proposer.readEnded(id, at: index)
+        case .readRefused(let id): leadership.controller?.proposer.readEnded(id, at: nil)
+        case .votersWanted(let voters): leadership.controller?.proposer.proposeVoters(voters)
         case .votersChanged:
             links.aim(at: replica.voters, leader: replica.leader)
             shareVoters()
-        case .voterChangeEnded(let outcome): office.voterChangeEnded(outcome)
+        case .voterChangeEnded(let outcome): leadership.controller?.voters.changeEnded(outcome)
         case .transferEnded(let isDone):
-            office.transferEnded(isDone)
+            leadership.controller?.voters.transferEnded(isDone)
             if !isDone { questions.askAgain() }
         case .snapshotEnded(let outcome): snapshotEnded(outcome)
         case .failed(let why): withdraw(why, telling: .failed(why))
@@ -309,7 +311,7 @@ package final class QuorumMember {
 
     private func leaderChanged() {
         if replica.isLeading { links.announceElection(voters: replica.voters, lineage) }
-        office.leaderChanged()
+        leadership.leaderChanged()
         lostBrokers.lookSoon(at: turn.now.instant)
         questions.giveUpUnderWay()
         tell(.leader(replica.leader?.id ?? .none))
@@ -324,7 +326,7 @@ package final class QuorumMember {
     }
 
     private func withdraw(_ why: String, telling news: QuorumNews) {
-        office.leaderChanged()
+        leadership.leaderChanged()
         links.closeAll()
         questions.giveUpUnderWay()
         snapshotEnded(.failure(AdminRefusal(why)))
@@ -353,12 +355,12 @@ package final class QuorumMember {
             state.metadata.committed(upTo: Offset(state.applied.value - 1))
             tell(.committed(state.metadata.committed, facts, state.applied))
         }
-        if office.beginIfReady() { leaderInReach() }
+        if leadership.controller?.activateIfReady() == true { leaderInReach() }
         stateMoved()
     }
 
     private func sessionEnded(_ id: Int64) {
-        office.tracker.remove(id)
+        leadership.controller?.sessions.forget(id)
         membership.sessionEnded(id)
         forClients.append(.sessionEnded(id))
     }
@@ -369,7 +371,7 @@ package final class QuorumMember {
             links.announce(voters: replica.voters, lineage)
         }
         membership.stateMoved()
-        office.stateMoved()
+        leadership.controller?.proposer.releaseAppliedResponses()
         questions.stateMoved()
     }
 

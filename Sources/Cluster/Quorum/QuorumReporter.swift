@@ -1,5 +1,6 @@
 package import BrokerRuntime
 import Consensus
+import MetadataLog
 package import Vocabulary
 
 /// Publishes the voters and their lag to the metrics, a few times a second at most.

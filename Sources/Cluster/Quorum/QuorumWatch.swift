@@ -1,5 +1,7 @@
 import BrokerRuntime
 import Consensus
+import MetadataLog
+import Peers
 import Vocabulary
 
 /// Tells the operator when this broker has no quorum, and which peers it cannot reach. An ordinary election stays quiet.

@@ -1,6 +1,8 @@
 import BrokerRuntime
 import CommitLog
 import Consensus
+import MetadataLog
+import Peers
 import Ports
 import Vocabulary
 

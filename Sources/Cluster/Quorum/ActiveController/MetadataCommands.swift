@@ -1,0 +1,105 @@
+import BrokerRuntime
+import Metadata
+import MetadataLog
+import Peers
+import Vocabulary
+
+/// Queues metadata commands, and decides a limited number in each turn.
+final class MetadataCommands: ControllerPart {
+    /// Approximate limit per turn, because heartbeats wait for the turn to end.
+    private static let itemsMax: Int = 1000
+
+    let proposer: Proposer
+    private var commands: Queue<(command: MetadataCommand, requester: Asker)> = Queue()
+
+    init(_ proposer: Proposer) { self.proposer = proposer }
+
+    var isEmpty: Bool { commands.isEmpty }
+    var waiting: [Asker] { commands.elements.map(\.requester) }
+
+    func enqueue(_ command: MetadataCommand, for requester: Asker) { commands.append((command, requester)) }
+
+    func advance() {
+        var items = 0
+        while items < Self.itemsMax, let (command, requester) = commands.popFirst() {
+            proposer.beginCommand()
+            items += max(command.itemCount, decide(command, for: requester))
+        }
+    }
+
+    /// - Returns: the number of records proposed.
+    private func decide(_ command: MetadataCommand, for requester: Asker) -> Int {
+        let outcome: MetadataOutcome
+        var count = 0
+        if case .reportLogs(let id, let epoch, let reports) = command {
+            state.metadata.collect(
+                reports, from: id, epoch: epoch, at: now, waitMs: config.quorum.electionWaitMs)
+        }
+        do throws(MetadataError) {
+            // Nothing would fence it again.
+            if case .unfenceBroker(let id, _) = command, state.session(of: id) == nil {
+                throw MetadataError(.staleBrokerEpoch, "The session of broker \(id) has ended.")
+            }
+            let decision = try state.metadata.decide(command, at: turn.now.timestamp)
+            logElections(decision.records, after: command)
+            proposer.propose(
+                inBatches: decision.records,
+                of: decision.isAtomic ? max(1, decision.records.count) : Controller.recordsPerBatchMax)
+            outcome = .success(decision.reply)
+            count = decision.records.count
+        } catch {
+            outcome = .failure(error)
+        }
+        // Even a failure may depend on records that are not committed yet.
+        proposer.respondWhenConfirmed(to: requester, .metadata(outcome))
+        return count
+    }
+
+    /// Warns of unclean elections, and of the elections on evidence that mean that a replica lost data.
+    private func logElections(_ records: [MetadataRecord], after command: MetadataCommand) {
+        let image = state.metadata.image
+        let notable = records.compactMap { record -> (TopicIDPartition, BrokerID, String)? in
+            guard case .partitionChanged(let key, let change) = record, let leader = change.leader,
+                let old = image.partitions[key]
+            else { return nil }
+            if change.isUncleanElection {
+                return (
+                    key, leader,
+                    "Unclean leader election; committed records may be lost. "
+                        + "So may transaction markers, which can change a transaction's outcome."
+                )
+            }
+            guard case .reportLogs = command else { return nil }
+            if leader == .none { return (key, old.leader, "Demoted a leader that lacks committed records.") }
+            return old.eligibleLeaders.contains(leader)
+                ? nil : (key, leader, "Elected the most complete replica from outside the ELR.")
+        }
+        for (key, id, message) in notable.prefix(20) {
+            turn.log(
+                .warning, message,
+                [
+                    ("topic", image.topic(key.topic)?.name ?? ""), ("partition", "\(key.partition)"),
+                    ("broker.id", "\(id)"),
+                ])
+        }
+    }
+}
+
+extension MetadataCommand {
+    /// A client can name thousands of items in one command.
+    fileprivate var itemCount: Int {
+        switch self {
+        case .createTopics(let topics, _): topics.count
+        case .autoCreateTopics(let names): names.count
+        case .deleteTopics(let topics): topics.count
+        case .createPartitions(let topics, _): topics.count
+        case .alterConfigs(let changes, _): changes.count
+        case .incrementalAlterConfigs(let changes, _): changes.count
+        case .reassignPartitions(let moves, _): moves.count
+        case .electLeaders(let partitions, _): partitions?.count ?? 1
+        case .reportLogs(_, _, let reports): reports.count
+        case .security(let command): command.itemCount
+        default: 1
+        }
+    }
+}
