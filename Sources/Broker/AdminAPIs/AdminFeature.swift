@@ -1,3 +1,6 @@
+import BrokerCore
+import BrokerRuntime
+
 /// The APIs that change topics, configs, replicas and voters.
 package struct AdminFeature: Feature {
     package static var apis: [API] {

@@ -1,8 +1,9 @@
 package import BrokerRuntime
+import LogMaintenance
 package import Messages
 import Partitions
-package import Requests
 package import Replicas
+package import Requests
 package import Vocabulary
 
 /// DeleteRecords (21): advances log start offsets. Source: KIP-107.

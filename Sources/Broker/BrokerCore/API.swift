@@ -1,3 +1,7 @@
+import Partitions
+package import Quorum
+package import Requests
+
 /// An API, and the loop that executes it. Every data loop receives and routes it.
 package struct API {
     let served: ServedAPI

@@ -3,6 +3,7 @@ import CommitLog
 import Metadata
 import Partitions
 import Ports
+package import Replicas
 package import Vocabulary
 
 /// A broker's control loop: applies the committed metadata, maintains the logs and runs the admin requests. It

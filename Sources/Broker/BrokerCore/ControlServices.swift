@@ -1,7 +1,10 @@
 import BrokerRuntime
 import CommitLog
+package import LogMaintenance
+import Metadata
 import Partitions
-import Vocabulary
+package import Replicas
+package import Vocabulary
 
 /// The parts of the control loop that features build on. Each depends only on those before it.
 package final class ControlServices: LoopService {

@@ -1,3 +1,8 @@
+import BrokerRuntime
+import Partitions
+package import Replication
+package import Requests
+
 /// The parts of one data loop that features build on. Each depends only on those before it.
 package final class DataServices {
     package let loop: LoopEnvironment

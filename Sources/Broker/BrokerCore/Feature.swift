@@ -1,3 +1,9 @@
+package import BrokerRuntime
+package import Quorum
+import Replicas
+package import Requests
+package import Vocabulary
+
 /// Everything that one feature adds to a broker. There is one instance per broker, which holds the state that its loops
 /// share. Only the initializer is required.
 package protocol Feature: Sendable {

@@ -1,3 +1,12 @@
+import BrokerRuntime
+import CommitLog
+import LogMaintenance
+import Metadata
+import Partitions
+import Ports
+import Replicas
+import Vocabulary
+
 /// Applies the quorum's events on the control loop: the broker's registration, and then the committed metadata.
 struct MetadataApplier {
     private let services: ControlServices

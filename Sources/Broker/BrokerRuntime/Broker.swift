@@ -1,4 +1,4 @@
-package import Coordinators
+import Coordinators
 package import Partitions
 import Ports
 import Synchronization

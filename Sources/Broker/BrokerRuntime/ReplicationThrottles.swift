@@ -21,6 +21,8 @@ package final class ByteRate: Sendable {
     package var isLimited: Bool { perSecond.load(ordering: .relaxed) != .max }
 
     /// - Parameter bytesPerSecond: `.max`: as fast as can be.
+    package init() {}
+
     package func limit(to bytesPerSecond: Int64) {
         // A higher rate ends the wait that the lower one imposed.
         if perSecond.exchange(bytesPerSecond, ordering: .relaxed) < bytesPerSecond { freeAt.withLock { $0 = Instant(nanoseconds: 0) } }

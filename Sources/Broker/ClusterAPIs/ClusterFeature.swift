@@ -1,3 +1,6 @@
+import BrokerCore
+import BrokerRuntime
+
 /// The APIs that describe the cluster, and authentication.
 package struct ClusterFeature: Feature {
     package static var apis: [API] {

@@ -1,3 +1,4 @@
+import BrokerCore
 package import BrokerRuntime
 package import Messages
 import Metadata

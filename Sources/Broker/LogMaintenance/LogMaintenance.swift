@@ -4,10 +4,11 @@ import HashTreeCollections
 import Metadata
 import Partitions
 import Ports
+package import Replicas
 import Vocabulary
 
 /// Runs the periodic rounds over each directory's logs: retention, checkpoints, flushes and ISR checks.
-final class LogMaintenance {
+package final class LogMaintenance {
     private let loop: ControlEnvironment
     private let disks: DiskMonitor
     private let provisioner: LogProvisioner
@@ -16,7 +17,7 @@ final class LogMaintenance {
     private let savedReplicas: SavedReplicaMonitor
     private let roundEnded: () -> Void
 
-    init(
+    package init(
         loop: ControlEnvironment, disks: DiskMonitor, provisioner: LogProvisioner, isr: ISRProposer,
         roundEnded: @escaping () -> Void
     ) {
@@ -37,7 +38,7 @@ final class LogMaintenance {
         }
     }
 
-    func tick() {
+    package func tick() {
         let (directories, upkeep) = (loop.directories, loop.upkeep)
         for order in upkeep.tick(directories.map { $0.disk.changes.take() }, now: loop.turn.now) {
             let round = UpkeepRound(

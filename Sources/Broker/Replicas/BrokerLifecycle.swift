@@ -1,13 +1,13 @@
 import BrokerRuntime
 import CommitLog
 import HashTreeCollections
-import Metadata
+package import Metadata
 import Partitions
 import Ports
 import Vocabulary
 
 /// The broker's registration and its controlled shutdown.
-struct BrokerLifecycle {
+package struct BrokerLifecycle {
     let loop: ControlEnvironment
     let controller: ControllerClient
     var initialTopics: InitialTopics?
@@ -16,7 +16,7 @@ struct BrokerLifecycle {
 
     /// A broker that is the whole quorum starts unfenced, because no other can rely on it too early.
     @_optimize(none)
-    func register(_ opened: [OpenedDirectory], seed: UInt64) {
+    package func register(_ opened: [OpenedDirectory], seed: UInt64) {
         for directory in opened {
             logFindings(of: directory, isClusterNew: opened[0].directory?.isNew != false)
         }
@@ -92,7 +92,7 @@ struct BrokerLifecycle {
         }
     }
 
-    func registrationRejected(_ error: MetadataError) {
+    package func registrationRejected(_ error: MetadataError) {
         if loop.phase == .registering, loop.broker.config.isControllerOnly,
             loop.image.metadataVersion < .rolesAndMirrors
         {
@@ -111,7 +111,7 @@ struct BrokerLifecycle {
     }
 
     /// A fenced broker leads nothing and is not in the Metadata response, so clients wait until it is unfenced.
-    func serveIfUnfenced() {
+    package func serveIfUnfenced() {
         guard loop.phase == .fenced, loop.image.brokers[loop.nodeID]?.isFenced == false else { return }
         serve()
     }
@@ -127,7 +127,7 @@ struct BrokerLifecycle {
     // MARK: - Shutdown
 
     /// Moves leadership to other brokers while this one still responds, so that clients do not wait.
-    func handOverLeadership() {
+    package func handOverLeadership() {
         let (quorum, own) = (loop.broker.quorum, loop.nodeID)
         quorum.beginStopping()
         guard loop.phase == .serving,
@@ -139,7 +139,7 @@ struct BrokerLifecycle {
     }
 
     /// Blocks. A directory gets its clean-shutdown marker only if all its logs were closed.
-    func closeLogs() {
+    package func closeLogs() {
         var closed:
             [(logs: [(partition: TopicPartition, topicID: TopicID, marks: LogMarks)], isClean: Bool)] = []
         for (index, entry) in loop.directories.enumerated() {

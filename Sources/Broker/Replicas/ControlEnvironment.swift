@@ -1,6 +1,6 @@
 package import BrokerRuntime
 package import Metadata
-import Partitions
+package import Partitions
 package import Vocabulary
 
 /// What all parts of the control loop share. Only `ControlLoop`, `MetadataApplier` and `BrokerLifecycle` change it.
@@ -9,7 +9,7 @@ package import Vocabulary
 package final class ControlEnvironment {
     /// By the index of the data loop.
     private var wakeUps: [Int: [Partition]] = [:]
-    enum Phase {
+    package enum Phase {
         /// The broker waits for its registration, and has opened no logs.
         case registering
         /// The logs are open, but the broker is still fenced.
@@ -20,26 +20,26 @@ package final class ControlEnvironment {
     package let broker: Broker
     package let nodeID: BrokerID
     package let turn: LoopTurn
-    let work: BackgroundWork
-    let timers: ControlTimers
+    package let work: BackgroundWork
+    package let timers: ControlTimers
     package let registry: LoopRegistry
     package private(set) var observers: [any MetadataObserver] = []
     package weak var remoteTier: (any RemoteTier)?
     /// Topics that a feature creates with its own settings, so that no client may create them automatically.
     package var reservedTopics: Set<String> = []
-    let directories: LogDirectories
+    package let directories: LogDirectories
     /// The local replicas, and when each is due for maintenance.
-    let upkeep: Upkeep
+    package let upkeep: Upkeep
     /// The committed metadata that this broker has received.
     package var image: ClusterImage = ClusterImage()
     /// The offset after the image's last record.
-    var imageOffset: Offset = 0
-    var brokerEpoch: Int64 = -1
-    var phase: Phase = .registering
+    package var imageOffset: Offset = 0
+    package var brokerEpoch: Int64 = -1
+    package var phase: Phase = .registering
     package var isStopped: Bool = false
-    private(set) var configs: TopicConfigs
+    package private(set) var configs: TopicConfigs
 
-    init(broker: Broker, directories: [OpenedDirectory], now: Moment) {
+    package init(broker: Broker, directories: [OpenedDirectory], now: Moment) {
         self.broker = broker
         nodeID = broker.config.nodeID
         turn = LoopTurn(now: now, clock: broker.clock)
@@ -59,7 +59,7 @@ package final class ControlEnvironment {
     }
 
     /// Applies the image's broker configuration.
-    func reconfigure() {
+    package func reconfigure() {
         configs = TopicConfigs(effectiveConfigs)
         upkeep.configure(configs, now: turn.now)
         let throttles = broker.throttles
@@ -80,7 +80,7 @@ package final class ControlEnvironment {
     }
 
     @inline(never)
-    func post(_ mail: Mail) { turn.emit(.post(mail)) }
+    package func post(_ mail: Mail) { turn.emit(.post(mail)) }
 
     @inline(never)
     package func log(_ level: LogLine.Level, _ message: String, _ fields: [(key: String, value: String)] = [])
@@ -93,7 +93,7 @@ package final class ControlEnvironment {
     }
 
     /// - Parameter loops: the mask that a method of `Partition` returned.
-    func wake(_ loops: UInt64, for partition: Partition) {
+    package func wake(_ loops: UInt64, for partition: Partition) {
         var rest = loops
         while rest != 0 {
             let index = rest.trailingZeroBitCount
@@ -105,7 +105,7 @@ package final class ControlEnvironment {
     }
 
     /// Posts one message per data loop, because a failover wakes all partitions at once.
-    func postWakeUps() {
+    package func postWakeUps() {
         for index in wakeUps.keys.sorted() {
             post(Mail(LogProgress.advanced(wakeUps.removeValue(forKey: index) ?? []), to: LoopID(index)))
         }

@@ -1,3 +1,4 @@
+import BrokerRuntime
 import Vocabulary
 
 /// Actions that the control loop runs later.

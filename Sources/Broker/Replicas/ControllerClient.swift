@@ -1,4 +1,4 @@
-import BrokerRuntime
+package import BrokerRuntime
 import HashTreeCollections
 package import Metadata
 package import Vocabulary
@@ -14,12 +14,12 @@ package final class ControllerClient: LoopService {
     /// Set once the metadata log is unusable.
     private var failure: MetadataError?
 
-    init(loop: ControlEnvironment, topics: HostedTopics) {
+    package init(loop: ControlEnvironment, topics: HostedTopics) {
         self.loop = loop
         self.topics = topics
     }
 
-    var nextWake: Instant? { pending.nextDeadline }
+    package var nextWake: Instant? { pending.nextDeadline }
 
     /// - Parameter completion: on success, called when the topics that the command changed are reconciled.
     package func submit(
@@ -52,7 +52,7 @@ package final class ControllerClient: LoopService {
     }
 
     @_optimize(none)
-    func autoCreateTopics(_ names: [String], _ callback: LoopCallback<[ExactText: ErrorCode]>) {
+    package func autoCreateTopics(_ names: [String], _ callback: LoopCallback<[ExactText: ErrorCode]>) {
         let missing = names.filter { loop.image.topicIDs[$0] == nil }
         if missing.isEmpty { return loop.post(callback.mail([:])) }
         submit(
@@ -78,7 +78,7 @@ package final class ControllerClient: LoopService {
 
     // MARK: - Events
 
-    func commandEnded(_ id: UInt64, _ outcome: MetadataOutcome) {
+    package func commandEnded(_ id: UInt64, _ outcome: MetadataOutcome) {
         // It may have timed out.
         guard let reply = pending.take(id) else { return }
         switch outcome {
@@ -93,9 +93,9 @@ package final class ControllerClient: LoopService {
         for (reply, result) in pending.takeReady(running: id) { reply.end(.done(result)) }
     }
 
-    func advance() { for reply in pending.takeExpired(at: loop.now) { reply.end(.timedOut) } }
+    package func advance() { for reply in pending.takeExpired(at: loop.now) { reply.end(.timedOut) } }
 
-    func failAll(_ error: MetadataError) {
+    package func failAll(_ error: MetadataError) {
         failure = error
         for reply in pending.takeUnanswered() { reply.end(.refused(error)) }
     }

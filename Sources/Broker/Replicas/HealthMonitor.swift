@@ -1,24 +1,24 @@
-import BrokerRuntime
+package import BrokerRuntime
 import HashTreeCollections
-import Metadata
+package import Metadata
 import Partitions
 import Vocabulary
 
 /// Derives the cluster's health metrics from the metadata, and logs the changes that an operator must know.
-final class HealthMonitor {
+package final class HealthMonitor {
     private let loop: ControlEnvironment
     /// The partition counts, as of a metadata offset.
     private var counted: (offset: Offset, health: ClusterHealth) = (-1, ClusterHealth())
     private var unreachable: [BrokerID] = []
     private var unforwardedListeners: Set<String> = []
-    private(set) var changes: PartitionChanges = PartitionChanges()
+    package private(set) var changes: PartitionChanges = PartitionChanges()
 
-    init(loop: ControlEnvironment) { self.loop = loop }
+    package init(loop: ControlEnvironment) { self.loop = loop }
 
     /// As of the last `measure`.
     var hasUnderReplicatedPartitions: Bool { counted.health.underReplicated > 0 }
 
-    func measure() -> ClusterHealth {
+    package func measure() -> ClusterHealth {
         let image = loop.image
         // Readiness latches even if nothing polls /ready.
         if loop.phase == .serving { loop.broker.readiness.update(image, now: loop.now) }
@@ -44,7 +44,7 @@ final class HealthMonitor {
     }
 
     /// - Parameter image: from before the records.
-    func countChanges(_ records: [MetadataRecord], since image: ClusterImage) {
+    package func countChanges(_ records: [MetadataRecord], since image: ClusterImage) {
         for case .partitionChanged(let key, let change) in records {
             if let leader = change.leader, leader != .none { changes.elections += 1 }
             if change.isUncleanElection { changes.uncleanElections += 1 }
@@ -55,7 +55,7 @@ final class HealthMonitor {
     }
 
     /// Must be called after the image includes the records.
-    func logBrokerChanges(_ records: [MetadataRecord]) {
+    package func logBrokerChanges(_ records: [MetadataRecord]) {
         for record in records {
             switch record {
             case .brokerRegistered, .brokerUnregistered: checkRoutes()
@@ -90,7 +90,7 @@ final class HealthMonitor {
 
     /// Called at the start, and whenever a broker registers.
     @_optimize(none)
-    func checkRoutes() {
+    package func checkRoutes() {
         let routes = PeerRoutes(loop.image, loop.broker.config)
         for name in loop.broker.config.endpoints.map(\.listener)
         where routes.isShared(name) && !routes.forwards(name) && unforwardedListeners.insert(name).inserted {

@@ -3,7 +3,7 @@ import Metadata
 import Vocabulary
 
 /// Creates the topics of `KAFKA_CREATE_TOPICS` at each start. One that needs more brokers waits for them.
-final class InitialTopics {
+package final class InitialTopics {
     private static let timeoutMs: Int64 = 5000
 
     private let loop: ControlEnvironment
@@ -12,17 +12,17 @@ final class InitialTopics {
     private var isSubmitted: Bool = false
     private var waiting: RepeatedLine = RepeatedLine()
 
-    init(loop: ControlEnvironment, controller: ControllerClient) {
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
         (self.loop, self.controller) = (loop, controller)
         pending = loop.broker.config.isControllerOnly ? [] : loop.broker.config.initialTopics
     }
 
     /// Such a topic must not be created automatically, with other settings.
-    func isPending(_ name: String) -> Bool { pending.contains { $0.name == name } }
+    package func isPending(_ name: String) -> Bool { pending.contains { $0.name == name } }
 
     /// - Parameter completion: called after one attempt.
     @_optimize(none)
-    func create(completion: @escaping () -> Void = {}) {
+    package func create(completion: @escaping () -> Void = {}) {
         guard !pending.isEmpty, !isSubmitted else { return completion() }
         isSubmitted = true
         let deadline = loop.now.adding(milliseconds: Self.timeoutMs)

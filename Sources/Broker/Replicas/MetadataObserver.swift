@@ -1,3 +1,5 @@
+package import Metadata
+
 /// A part of the control loop that follows the metadata. It is called after `image` has changed, and before the replicas
 /// take their new roles.
 package protocol MetadataObserver: AnyObject {

@@ -1,3 +1,6 @@
+package import Partitions
+package import Vocabulary
+
 /// What the maintenance of local logs needs from the storage that holds their older records.
 package protocol RemoteTier: AnyObject {
     /// Passes the metadata's view of the remote records to a replica, before it takes a role.

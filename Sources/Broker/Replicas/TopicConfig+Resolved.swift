@@ -6,7 +6,7 @@ import Records
 import Vocabulary
 
 /// Topic configurations in force, typed; the broker's side is resolved once for all topics.
-final class TopicConfigs: Sendable {
+package final class TopicConfigs: Sendable {
     private let configs: EffectiveConfigs
     private let defaults: TopicSettings
     private let producerIDExpirationMs: Int64
@@ -23,13 +23,13 @@ final class TopicConfigs: Sendable {
     }
 
     /// Values of the broker's own, `log.retention.check.interval.ms` and the like.
-    func integer(ofBroker name: String, else fallback: Int64) -> Int64 {
+    package func integer(ofBroker name: String, else fallback: Int64) -> Int64 {
         Self.integer(configs, name, else: fallback)
     }
 
-    func isOn(ofBroker name: String) -> Bool { configs.isOn(name) }
+    package func isOn(ofBroker name: String) -> Bool { configs.isOn(name) }
 
-    func text(ofBroker name: String) -> String? {
+    package func text(ofBroker name: String) -> String? {
         ConfigCatalogue.broker[name] == nil ? nil : configs.broker(name).value.map(ConfigDefinition.trimmed)
     }
 

@@ -8,12 +8,12 @@ import Vocabulary
 ///
 /// The first leader writes its own `format --add-scram` users with the cluster's first records. If it had none, the
 /// first initial voter that has some submits them here.
-struct UserBootstrap {
+package struct UserBootstrap {
     let loop: ControlEnvironment
     let controller: ControllerClient
 
     /// Called after each registration, when the other loops have the image.
-    func brokerRegistered() {
+    package func brokerRegistered() {
         guard let bootstrap = loop.broker.startupSecurity.bootstrap else {
             return loop.broker.startupSecurity.end()
         }

@@ -1,5 +1,6 @@
 package import BrokerRuntime
 import CommitLog
+import HealthChecks
 package import Quorum
 import Requests
 package import Vocabulary
@@ -27,7 +28,8 @@ package final class QuorumLoop {
         turn = LoopTurn(now: now, clock: broker.clock)
         settings = broker.config.zookeeper
         reporter = QuorumReporter(metrics: broker.metrics)
-        member = try QuorumMember.start(broker, directory, seed: chance.next(), turn: turn)
+        member = try QuorumMember.start(
+            broker, directory, monitor: HealthExchange.self, seed: chance.next(), turn: turn)
         znodes = ZnodeServer(member, broker: broker, turn: turn)
         mailboxes.open(RoutedRequest.self, receive: features.handlers(for: member, turn: turn).execute)
         mailboxes.open(QuorumRequest.self) { [member] in member.handle($0) }

@@ -1,5 +1,5 @@
 import BrokerRuntime
-import Quorum
+import MetadataLog
 import Vocabulary
 
 /// What is wrong with a wish to format, as far as the configurations alone tell.

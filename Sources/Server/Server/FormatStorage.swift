@@ -2,8 +2,8 @@ import BrokerRuntime
 import CommitLog
 import Host
 import Metadata
+import MetadataLog
 import Ports
-import Quorum
 import Vocabulary
 
 /// One broker's log directories while they are formatted. They are only read until `lock` is called.

@@ -3,7 +3,7 @@ import BrokerRuntime
 import Cryptography
 import Glibc
 package import Metadata
-import Quorum
+import MetadataLog
 import Vocabulary
 
 /// The argument of `format --add-scram`, in the syntax of `kafka-storage.sh`:

@@ -2,10 +2,10 @@ package import BrokerRuntime
 import Glibc
 import Host
 import Metadata
+import MetadataLog
 import ObjectStores
 import Platform
 import Ports
-package import Quorum
 package import RemoteLog
 import Synchronization
 import Vocabulary

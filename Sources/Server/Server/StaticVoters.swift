@@ -1,7 +1,7 @@
 import BrokerRuntime
 import Cryptography
 import Metadata
-import Quorum
+import MetadataLog
 import Vocabulary
 
 /// The voters of `controller.quorum.voters`, from which each node formats itself without knowing the others' storage.

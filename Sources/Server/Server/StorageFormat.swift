@@ -2,8 +2,8 @@ import BrokerRuntime
 import CommitLog
 import Glibc
 package import Metadata
+import MetadataLog
 import Ports
-package import Quorum
 import Vocabulary
 
 /// `needletail format`: makes empty log directories those of a broker, and brokers the first voters of a cluster.

@@ -4,7 +4,7 @@ import ClientRuntime
 import CommandSupport
 import Glibc
 import Metadata
-import Quorum
+import MetadataLog
 import Server
 import Vocabulary
 

@@ -1,6 +1,7 @@
 package import BrokerRuntime
 import Consensus
 package import Messages
+import Peers
 package import Quorum
 package import Requests
 package import Vocabulary

@@ -2,6 +2,7 @@ package import BrokerRuntime
 import Consensus
 package import Messages
 import Metadata
+import Peers
 package import Quorum
 package import Requests
 package import Vocabulary

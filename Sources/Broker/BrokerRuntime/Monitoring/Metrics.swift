@@ -1,4 +1,4 @@
-package import Coordinators
+import Coordinators
 package import Partitions
 import Synchronization
 package import Vocabulary

@@ -1,8 +1,9 @@
 import BrokerRuntime
 import CommitLog
 import Metadata
-import Partitions
+package import Partitions
 import Ports
+package import Replicas
 import Vocabulary
 
 /// Compacts this broker's logs in the work pool, one at a time in each log directory.
@@ -19,7 +20,7 @@ package final class LogCleaner: MetadataObserver {
     private var schedules: [CleanerSchedule]
     private var runningCount: Int = 0
 
-    init(
+    package init(
         loop: ControlEnvironment, topics: HostedTopics, disks: DiskMonitor, mover: LogMover,
         scrubber: LogScrubber
     ) {
@@ -31,9 +32,9 @@ package final class LogCleaner: MetadataObserver {
         schedules = loop.directories.map { _ in CleanerSchedule() }
     }
 
-    var blockedCount: Int { schedules.reduce(0) { $0 + $1.blockedCount } }
+    package var blockedCount: Int { schedules.reduce(0) { $0 + $1.blockedCount } }
 
-    func logOpened(_ partition: Partition) {
+    package func logOpened(_ partition: Partition) {
         if let index = loop.directories.index(of: partition.disk) { schedules[index].opened(partition) }
     }
 
@@ -41,7 +42,7 @@ package final class LogCleaner: MetadataObserver {
         for index in schedules.indices { schedules[index].endPause(at: loop.now) }
     }
 
-    func startIfDue() { for index in schedules.indices { startIfDue(in: index) } }
+    package func startIfDue() { for index in schedules.indices { startIfDue(in: index) } }
 
     private func startIfDue(in index: Int) {
         // Compaction both sets and applies delete horizons, so neither end of an uncertain time is safe.

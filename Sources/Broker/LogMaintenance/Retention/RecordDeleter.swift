@@ -2,6 +2,7 @@ import BrokerRuntime
 import CommitLog
 import Metadata
 import Partitions
+package import Replicas
 package import Vocabulary
 
 /// Advances log start offsets (KIP-107). A deletion completes only when the records cannot come back, neither
@@ -20,7 +21,7 @@ package final class RecordDeleter: LoopService {
     private let disks: DiskMonitor
     private var waits: DeletionWaits = DeletionWaits()
 
-    init(loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor) {
+    package init(loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor) {
         self.controller = controller
         self.loop = loop
         self.disks = disks

@@ -1,5 +1,7 @@
+import BrokerRuntime
 package import CommitLog
 package import Partitions
+package import Vocabulary
 
 /// Asks how much of these logs retention may delete by time, given the tasks that share groups have not finished.
 ///

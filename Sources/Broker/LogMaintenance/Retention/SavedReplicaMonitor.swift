@@ -4,6 +4,7 @@ import HashTreeCollections
 import Metadata
 import Partitions
 import Ports
+import Replicas
 import Vocabulary
 
 /// Resolves the saved directory of a corrupt replica once a new copy has its records, and reports it to the operator

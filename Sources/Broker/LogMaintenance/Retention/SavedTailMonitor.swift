@@ -3,6 +3,7 @@ import CommitLog
 import Metadata
 import Partitions
 import Ports
+import Replicas
 import Vocabulary
 
 /// Deletes expired copies of truncated records, and notices when the operator has resolved one.

@@ -2,12 +2,13 @@ import BrokerRuntime
 import CommitLog
 import HashTreeCollections
 import Metadata
-import Partitions
-import Ports
-import Vocabulary
+package import Partitions
+package import Ports
+package import Replicas
+package import Vocabulary
 
 /// Verifies this broker's logs in the background, and repairs corrupt batches from other replicas or the bucket.
-final class LogScrubber {
+package final class LogScrubber {
     private static let suspectsMax: Int = 100
     /// After a start, recovery and catching up need the disk more.
     private static let firstRoundDelayMs: Int64 = 60_000
@@ -22,27 +23,27 @@ final class LogScrubber {
     /// Reported corruption, which the next step checks first.
     private var suspects: [(partition: Partition, from: Offset)] = []
     private var unreadable: UnreadableSegments = UnreadableSegments()
-    private(set) var repairedCount: Int = 0
-    private(set) var lostCount: Int = 0
+    package private(set) var repairedCount: Int = 0
+    package private(set) var lostCount: Int = 0
 
-    init(loop: ControlEnvironment, disks: DiskMonitor, losses: LostReplicas) {
+    package init(loop: ControlEnvironment, disks: DiskMonitor, losses: LostReplicas) {
         self.loop = loop
         self.disks = disks
         self.losses = losses
     }
 
     /// A follower reports the same corruption until it is repaired.
-    func suspect(_ partition: Partition, from offset: Offset) {
+    package func suspect(_ partition: Partition, from offset: Offset) {
         if suspects.count >= Self.suspectsMax || suspects.contains(where: { $0.partition === partition }) {
             return
         }
         suspects.append((partition, offset))
     }
 
-    func segmentUnreadable(_ file: FileID, on disk: any Disk) { unreadable.add(file, on: disk) }
+    package func segmentUnreadable(_ file: FileID, on disk: any Disk) { unreadable.add(file, on: disk) }
 
     /// Reads the next few MiB.
-    func tick() {
+    package func tick() {
         for (partition, offset) in unreadable.take(among: loop.upkeep.partitions()) {
             suspect(partition, from: offset)
         }

@@ -7,7 +7,7 @@ package import Vocabulary
 package struct PartitionTier {
     fileprivate let partition: Partition
 
-    var state: TierState { partition.standing.withLock { $0.tier } }
+    package var state: TierState { partition.standing.withLock { $0.tier } }
 
     package var log: RemoteLogState? { state.log }
     package var isTiered: Bool { state.isTiered }

@@ -1,9 +1,9 @@
 import CommitLog
-import Metadata
-import Vocabulary
+package import Metadata
+package import Vocabulary
 
 /// A replica's relation to its remote log. The partition's short lock guards it.
-struct TierState {
+package struct TierState {
     /// Keeps the replicas without a remote log small.
     private final class Box: Sendable {
         let value: RemoteLogState
@@ -16,12 +16,12 @@ struct TierState {
     var leaderStart: Offset = 0
     var isConfigured: Bool = false
     /// The replica was elected, and leads once it has what the bucket has.
-    var isRestoring: Bool = false
+    package var isRestoring: Bool = false
     var holdsCompaction: Bool = false
 
     var isUsed: Bool { box != nil }
 
-    var log: RemoteLogState? {
+    package var log: RemoteLogState? {
         get { box?.value }
         set {
             box = newValue.map(Box.init)
@@ -35,7 +35,7 @@ struct TierState {
     /// The manifest decides, because a broker's default `cleanup.policy` can change under it.
     var isTiered: Bool { box?.value.manifest.map { !$0.isBackup } ?? isConfigured }
 
-    func logStart(local: Offset) -> Offset {
+    package func logStart(local: Offset) -> Offset {
         guard let start = box?.value.start else { return local }
         return hasRemoteRecords || isRestoring ? start : max(start, local)
     }

@@ -7,7 +7,7 @@ import Vocabulary
 
 /// Decides whether idle logs are closed, writes their summaries, and gives up those that fail to open
 /// or to be read.
-final class ClosedLogMonitor {
+package final class ClosedLogMonitor {
     private final class Flush: Work, @unchecked Sendable {
         private let table: ClosedLogTable
         private(set) var failure: DiskError?
@@ -28,7 +28,7 @@ final class ClosedLogMonitor {
     private var isEnabled: Bool = false
     private var readErrors: RepeatedLine = RepeatedLine()
 
-    init(loop: ControlEnvironment, disks: DiskMonitor, losses: LostReplicas) {
+    package init(loop: ControlEnvironment, disks: DiskMonitor, losses: LostReplicas) {
         (self.loop, self.disks, self.losses) = (loop, disks, losses)
     }
 
@@ -46,7 +46,7 @@ final class ClosedLogMonitor {
         return closes
     }
 
-    func tick() {
+    package func tick() {
         update(replicaCount: loop.upkeep.count)
         for (index, directory) in loop.directories.enumerated() {
             for (partition, error) in directory.disk.unopenable.take() {
@@ -81,7 +81,7 @@ final class ClosedLogMonitor {
     }
 
     /// Blocks.
-    func stop() {
+    package func stop() {
         for directory in loop.directories where !directory.isOffline {
             do throws(DiskError) { try directory.disk.closedLogs?.flush() } catch { report(error) }
         }

@@ -2,13 +2,13 @@ import BrokerRuntime
 import CommitLog
 import HashTreeCollections
 import Metadata
-import Partitions
-import Ports
+package import Partitions
+package import Ports
 import Vocabulary
 
 /// Decides what happens to a log directory that fails, fills up or slows down, and tells the controller, so
 /// that other brokers lead its partitions.
-final class DiskMonitor {
+package final class DiskMonitor {
     private static let paceIntervalMs: Int64 = 1000
 
     private let loop: ControlEnvironment
@@ -23,7 +23,7 @@ final class DiskMonitor {
     private var nextPaceCheck: Instant = Instant(nanoseconds: 0)
     private var isReporting: Bool = false
 
-    init(
+    package init(
         loop: ControlEnvironment, controller: ControllerClient, leaderChanges: LeaderChanges,
         deferred: DeferredLogs
     ) {
@@ -40,7 +40,7 @@ final class DiskMonitor {
     /// A shortage of space or descriptors is temporary, and a read error concerns one replica. Any other error takes
     /// the directory offline until a restart, because the kernel may have dropped dirty pages.
     @_optimize(none)
-    func failed(_ disk: BrokerDisk, _ error: DiskError) {
+    package func failed(_ disk: BrokerDisk, _ error: DiskError) {
         if error.isReadError, let id = LogDirectory.partition(owning: error.path) {
             let key = loop.image.topic(named: id.topic).map {
                 TopicIDPartition(topic: $0.id, partition: id.partition)
@@ -89,7 +89,7 @@ final class DiskMonitor {
     }
 
     /// A registration lists the directories that the broker started with, so later failures are reported again.
-    func reportFailedDirectories() {
+    package func reportFailedDirectories() {
         let failed = directories.filter { $0.directory != nil && $0.isOffline }.map(\.disk.directoryID)
         if !failed.isEmpty {
             controller.submitWithRetry(
@@ -99,7 +99,7 @@ final class DiskMonitor {
 
     // MARK: - Space and latency
 
-    func tick() {
+    package func tick() {
         deferred.tick()
         for index in directories.indices
         where !directories[index].isOffline && measuring.insert(index).inserted {
@@ -113,7 +113,7 @@ final class DiskMonitor {
     }
 
     /// Blocks. For the start, when nothing may be written to a full disk before that is known.
-    func measureSpaceNow() {
+    package func measureSpaceNow() {
         for index in directories.indices where !directories[index].isOffline {
             let check = SpaceCheck(directories[index], isMetadataDisk: index == 0, loop.broker.config)
             _ = check.step()
@@ -228,7 +228,7 @@ final class SpaceCheck: Work, @unchecked Sendable {
 
 extension DiskError {
     /// False if the error is only about one file.
-    var concernsWholeDisk: Bool {
+    package var concernsWholeDisk: Bool {
         switch reason {
         case .io, .offline, .noSpace, .tooManyOpenFiles: true
         case .notFound, .exists, .corrupt, .wouldWait: false

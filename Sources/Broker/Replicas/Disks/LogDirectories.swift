@@ -23,9 +23,9 @@ package struct OpenedDirectory: Sendable {
 }
 
 /// The log directories of this broker, in the order of `log.dirs`, and how many partitions lie in each.
-final class LogDirectories: RandomAccessCollection {
-    struct Entry {
-        let disk: BrokerDisk
+package final class LogDirectories: RandomAccessCollection {
+    package struct Entry {
+        package let disk: BrokerDisk
         /// Nil when it could not be opened.
         let directory: LogDirectory?
         var isMetadataOnly = false
@@ -40,7 +40,7 @@ final class LogDirectories: RandomAccessCollection {
 
         var isOffline: Bool { disk.standing == .offline }
         /// What outlives a crash of the logs that lie there; nil where nothing can be written any more.
-        var checkpoints: Checkpoints? { isOffline ? nil : directory?.checkpoints }
+        package var checkpoints: Checkpoints? { isOffline ? nil : directory?.checkpoints }
     }
 
     private static let preferencesMax: Int = 100_000
@@ -52,14 +52,14 @@ final class LogDirectories: RandomAccessCollection {
         entries = opened.map { Entry(disk: $0.disk, directory: $0.directory, isMetadataOnly: $0.isMetadataOnly) }
     }
 
-    var startIndex: Int { 0 }
-    var endIndex: Int { entries.count }
-    subscript(index: Int) -> Entry {
+    package var startIndex: Int { 0 }
+    package var endIndex: Int { entries.count }
+    package subscript(index: Int) -> Entry {
         get { entries[index] }
         set { entries[index] = newValue }
     }
 
-    func index(of disk: BrokerDisk) -> Int? { entries.firstIndex { $0.disk === disk } }
+    package func index(of disk: BrokerDisk) -> Int? { entries.firstIndex { $0.disk === disk } }
 
     /// - Parameter names: as `cordoned.log.dirs` has them.
     func cordon(_ names: [String]) {

@@ -1,8 +1,8 @@
 import BrokerRuntime
 import CommitLog
 import Journal
-import Partitions
-import Ports
+package import Partitions
+package import Ports
 import Synchronization
 import Vocabulary
 
@@ -14,7 +14,7 @@ package final class PartitionSyncer: LoopService {
     /// Journal rounds that wait for fsyncs.
     private var rounds: [JournalSettling] = []
 
-    init(loop: ControlEnvironment, disks: DiskMonitor) {
+    package init(loop: ControlEnvironment, disks: DiskMonitor) {
         self.loop = loop
         self.disks = disks
     }
@@ -22,7 +22,7 @@ package final class PartitionSyncer: LoopService {
     var nextWake: Instant? { queue.retryAt }
 
     /// Begins or completes an fsync of the partition, in the work pool.
-    func sync(_ partition: Partition, _ step: Partition.SyncStep = .begin) {
+    package func sync(_ partition: Partition, _ step: Partition.SyncStep = .begin) {
         guard let index = loop.directories.index(of: partition.disk) else {
             invariantFailed("\(partition.id) has no log directory")
         }
@@ -38,7 +38,7 @@ package final class PartitionSyncer: LoopService {
     }
 
     /// - Parameter outcomes: empty if a data loop has completed an fsync that a journal round may wait for.
-    func synced(_ outcomes: [SyncOutcome]) {
+    package func synced(_ outcomes: [SyncOutcome]) {
         for outcome in outcomes {
             switch outcome.owner {
             case .journal(let disk, let ticket):
@@ -76,7 +76,7 @@ package final class PartitionSyncer: LoopService {
     // MARK: - Journal rounds
 
     /// Fsyncs the partitions that have records in the disk's journal, and then releases that part of it.
-    func freeJournalSpace(on disk: BrokerDisk) {
+    package func freeJournalSpace(on disk: BrokerDisk) {
         guard let index = loop.directories.index(of: disk), let journal = disk.journal,
             !loop.directories[index].isOffline, !disk.isSettling.load(ordering: .relaxed)
         else { return }
@@ -89,7 +89,7 @@ package final class PartitionSyncer: LoopService {
 
     /// If only the journal's own device has failed, the directory continues without it: a last round fsyncs what
     /// the journal held, and later appends fsync their segments.
-    func journalFailed(of disk: BrokerDisk, _ error: DiskError) {
+    package func journalFailed(of disk: BrokerDisk, _ error: DiskError) {
         guard let journal = disk.journal, journal.disk !== disk.disk else { return disks.failed(disk, error) }
         guard journal.abandon() else { return }
         loop.log(
@@ -114,7 +114,7 @@ package final class PartitionSyncer: LoopService {
         loop.timers.schedule(loop.now.adding(milliseconds: 1000)) { if disk.standing != .offline { step() } }
     }
 
-    func resumeJournalRounds() {
+    package func resumeJournalRounds() {
         if rounds.isEmpty { return }
         rounds.removeAll { round in
             if round.disk.standing == .offline { return true }

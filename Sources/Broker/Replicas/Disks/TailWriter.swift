@@ -6,7 +6,7 @@ import Vocabulary
 
 /// Writes tails to their segments in the work pool: each when it is large, and all of them periodically or when
 /// their budget runs low. A log directory runs one batch at a time, so that a hung disk occupies one thread.
-final class TailWriter {
+package final class TailWriter {
     private struct Queue {
         var waiting: [UnwrittenTails.Entry] = []
         /// These lacked space or a descriptor, and are retried at the next tick.
@@ -20,12 +20,12 @@ final class TailWriter {
     private var queues: [Queue]
     private var lastRound: Instant
 
-    init(loop: ControlEnvironment, disks: DiskMonitor, syncer: PartitionSyncer) {
+    package init(loop: ControlEnvironment, disks: DiskMonitor, syncer: PartitionSyncer) {
         (self.loop, self.disks, self.syncer, lastRound) = (loop, disks, syncer, loop.now)
         queues = Array(repeating: Queue(), count: loop.directories.count)
     }
 
-    func write(_ entry: UnwrittenTails.Entry) {
+    package func write(_ entry: UnwrittenTails.Entry) {
         guard let index = loop.directories.index(of: entry.partition.disk) else {
             invariantFailed("\(entry.partition.id) has no log directory")
         }
@@ -39,7 +39,7 @@ final class TailWriter {
         }
     }
 
-    func tick() {
+    package func tick() {
         for index in queues.indices { add(exchange(&queues[index].failed, with: []), to: index) }
         if loop.now >= lastRound.adding(milliseconds: loop.broker.config.tailWriteIntervalMs) { writeAll() }
     }

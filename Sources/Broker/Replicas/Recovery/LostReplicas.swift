@@ -1,8 +1,8 @@
 import BrokerRuntime
 import CommitLog
 import HashTreeCollections
-import Metadata
-import Partitions
+package import Metadata
+package import Partitions
 import Ports
 import Vocabulary
 
@@ -40,7 +40,7 @@ package final class LostReplicas: LoopService {
     private var awaitingTurn: Set<ObjectIdentifier> = []
     private var reporter: LogReporter
 
-    init(
+    package init(
         loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient,
         provisioner: LogProvisioner, mover: LogMover, leaderChanges: LeaderChanges
     ) {
@@ -176,7 +176,7 @@ package final class LostReplicas: LoopService {
 
     /// Runs after each registration. Each command waits for the one before, because a retry could be overtaken.
     @_optimize(none)
-    func reportLosses(completion: @escaping () -> Void) {
+    package func reportLosses(completion: @escaping () -> Void) {
         let (replicas, epoch) = (unreported, loop.brokerEpoch)
         if replicas.isEmpty { return completion() }
         let lost = replicas.map {
@@ -215,7 +215,7 @@ package final class LostReplicas: LoopService {
     ///
     /// All replicas can fail at once, and each would count on the others. So the leader goes first, and each follower
     /// waits for a turn in which nothing has changed.
-    func replaceCorrupt(_ partition: Partition) {
+    package func replaceCorrupt(_ partition: Partition) {
         guard let state = loop.image.partitions[partition.key], isOnline(partition) else { return }
         if state.leader == loop.nodeID { return isReplaceable(partition, state) ? giveUp(partition) : () }
         guard awaitingTurn.insert(ObjectIdentifier(partition)).inserted else { return }
@@ -276,10 +276,10 @@ package final class LostReplicas: LoopService {
 
     var nextWake: Instant? { reporter.nextWake }
 
-    func scanForElections() { reporter.scan(loop.image) }
-    func noteChanges(_ records: [MetadataRecord]) { reporter.note(records, in: loop.image) }
+    package func scanForElections() { reporter.scan(loop.image) }
+    package func noteChanges(_ records: [MetadataRecord]) { reporter.note(records, in: loop.image) }
 
-    func truncationRefused(by partition: Partition, epoch: LeaderEpoch) {
+    package func truncationRefused(by partition: Partition, epoch: LeaderEpoch) {
         reporter.noteRefusal(of: partition.key, epoch: epoch, in: loop.image)
     }
 

@@ -1,13 +1,13 @@
 import BrokerRuntime
 import CommitLog
-import Metadata
+package import Metadata
 import Partitions
 import Ports
 import Vocabulary
 
 /// At the start, opens every replica that the metadata assigns to this broker, and sets all other partition
 /// directories aside.
-final class PartitionLoader {
+package final class PartitionLoader {
     private let loop: ControlEnvironment
     private let topics: HostedTopics
     private let controller: ControllerClient
@@ -23,7 +23,7 @@ final class PartitionLoader {
     private var unchanged: [[ClosedLogTable.Key: ClosedLogTable.Entry]] = []
     private var summary: RecoverySummary = RecoverySummary()
 
-    init(
+    package init(
         loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, disks: DiskMonitor,
         roles: ReplicaRoles,
         provisioner: LogProvisioner, losses: LostReplicas, closedLogs: ClosedLogMonitor,
@@ -42,12 +42,12 @@ final class PartitionLoader {
 
     private var directories: LogDirectories { loop.directories }
 
-    func noteChanges(_ records: [MetadataRecord]) {
+    package func noteChanges(_ records: [MetadataRecord]) {
         for case .topicDeleted(let id) in records { deletedTopics.insert(id) }
     }
 
     /// Blocks until all logs are open, or known to be unchanged since they were closed.
-    func load() {
+    package func load() {
         let closes = closedLogs.update(
             replicaCount: loop.image.partitions.values.count { $0.replicas.contains(loop.nodeID) })
         unchanged = directories.map {

@@ -17,7 +17,7 @@ package final class StorageVerifier: LoopService {
     /// The `metadata.version` at which the directories were confirmed since the start.
     private var confirmedAt: MetadataVersion?
 
-    init(loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor, health: HealthMonitor) {
+    package init(loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor, health: HealthMonitor) {
         self.loop = loop
         self.controller = controller
         self.disks = disks
@@ -25,14 +25,14 @@ package final class StorageVerifier: LoopService {
     }
 
     /// The controller must already know of everything that the directories have lost.
-    func confirm() {
+    package func confirm() {
         if confirmedAt != nil { return unfence() }
         if !isWriting {
             write(epoch: loop.image.metadataVersion >= .verifiedStorage ? loop.brokerEpoch : nil)
         }
     }
 
-    func confirmIfUpgraded() {
+    package func confirmIfUpgraded() {
         guard confirmedAt == .initial, loop.image.metadataVersion > .initial else { return }
         confirmedAt = nil
         confirm()

@@ -4,14 +4,14 @@ import Ports
 import Vocabulary
 
 /// Logs that could not be created or opened for lack of disk space or file descriptors.
-final class DeferredLogs {
+package final class DeferredLogs {
     private let topics: HostedTopics
     /// By topic and partition: where recovery begins, or nil if the log must be created.
     private var logs: [TopicID: [Int32: RecoveryStart?]] = [:]
     /// Nothing is retried before the next tick.
     private var lacksDescriptors: Bool = false
 
-    init(topics: HostedTopics) { self.topics = topics }
+    package init(topics: HostedTopics) { self.topics = topics }
 
     var isEmpty: Bool { logs.isEmpty }
 

@@ -1,14 +1,14 @@
 import BrokerRuntime
 import Partitions
-import Vocabulary
+package import Vocabulary
 
 /// The topics that this broker has set up, and the queue of those that differ from the metadata.
-final class HostedTopics {
+package final class HostedTopics {
     private let loop: ControlEnvironment
-    private(set) var all: [TopicID: RunningTopic] = [:]
+    package private(set) var all: [TopicID: RunningTopic] = [:]
     private var queue: ReconcileQueue = ReconcileQueue()
 
-    init(loop: ControlEnvironment) { self.loop = loop }
+    package init(loop: ControlEnvironment) { self.loop = loop }
 
     subscript(id: TopicID) -> RunningTopic? { all[id] }
 

@@ -20,7 +20,7 @@ package final class ISRMonitor: LoopService {
     private var warnings: [BrokerID: RepeatedLine] = [:]
     private var nextCheck: Instant = Instant(nanoseconds: 0)
 
-    init(loop: ControlEnvironment, isr: ISRProposer) {
+    package init(loop: ControlEnvironment, isr: ISRProposer) {
         self.loop = loop
         self.isr = isr
     }

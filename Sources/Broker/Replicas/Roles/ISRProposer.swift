@@ -1,4 +1,5 @@
-import Metadata
+import BrokerRuntime
+package import Metadata
 import Partitions
 import Vocabulary
 
@@ -13,14 +14,14 @@ package final class ISRProposer: LoopService {
     private let mover: LogMover
     private var queued: [PartitionProposal] = []
 
-    init(loop: ControlEnvironment, controller: ControllerClient, roles: ReplicaRoles, mover: LogMover) {
+    package init(loop: ControlEnvironment, controller: ControllerClient, roles: ReplicaRoles, mover: LogMover) {
         self.loop = loop
         self.controller = controller
         self.roles = roles
         self.mover = mover
     }
 
-    func add(_ proposal: PartitionProposal) { queued.append(proposal) }
+    package func add(_ proposal: PartitionProposal) { queued.append(proposal) }
 
     /// Sends the proposals of a turn, in few commands.
     package func advance() {

@@ -3,12 +3,12 @@ import Partitions
 import Vocabulary
 
 /// Collects one turn's leader changes for the data loops, which run the replica fetchers and coordinators.
-final class LeaderChanges {
+package final class LeaderChanges {
     private let loop: ControlEnvironment
     private var followed: [LoopID: [Partition]] = [:]
     private var haveCoordinatorsMoved: Bool = false
 
-    init(loop: ControlEnvironment) { self.loop = loop }
+    package init(loop: ControlEnvironment) { self.loop = loop }
 
     /// The partition must be fetched from another leader, or from none.
     func followedLeaderChanged(of partition: Partition) {
@@ -23,7 +23,7 @@ final class LeaderChanges {
 
     func coordinatorMoved() { haveCoordinatorsMoved = true }
 
-    func post() {
+    package func post() {
         let early = loop.broker.earlyCopies
         if haveCoordinatorsMoved {
             haveCoordinatorsMoved = false

@@ -2,7 +2,7 @@ import BrokerRuntime
 import CommitLog
 import HashTreeCollections
 import Metadata
-import Partitions
+package import Partitions
 import Ports
 package import Vocabulary
 
@@ -28,7 +28,7 @@ package final class LogMover: LoopService {
     private var closingDeadline: Instant = Instant(nanoseconds: 0)
     private var afterReplacement: [() -> Void] = []
 
-    init(
+    package init(
         loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, disks: DiskMonitor,
         roles: ReplicaRoles,
         leaderChanges: LeaderChanges, provisioner: LogProvisioner
@@ -44,7 +44,7 @@ package final class LogMover: LoopService {
 
     private var directories: LogDirectories { loop.directories }
 
-    func isMoving(_ partition: Partition) -> Bool { current?.partition === partition }
+    package func isMoving(_ partition: Partition) -> Bool { current?.partition === partition }
 
     /// The partition has released its log, and a new `Partition` is about to take over.
     func isReplacing(_ partition: Partition) -> Bool { isMoving(partition) && current?.released != nil }
@@ -112,7 +112,7 @@ package final class LogMover: LoopService {
     }
 
     /// Blocks on the disk. The next start removes the copy.
-    func stop() {
+    package func stop() {
         guard let move = current else { return }
         move.abandon()
         move.returnLog()
@@ -120,7 +120,7 @@ package final class LogMover: LoopService {
     }
 
     /// After a new registration, reports the moves that the controller could not be told about before.
-    func reportLocations() {
+    package func reportLocations() {
         let moved = loop.upkeep.partitions().filter { partition in
             guard partition.offlineReason == nil,
                 let recorded = loop.image.partitions[partition.key]?.directory(on: loop.nodeID)

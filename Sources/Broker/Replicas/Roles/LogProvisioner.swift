@@ -1,9 +1,9 @@
 import BrokerRuntime
 import CommitLog
 import Metadata
-import Partitions
+package import Partitions
 import Ports
-import Vocabulary
+package import Vocabulary
 
 /// Creates, opens and deletes partition directories in the work pool, and turns new logs into replicas.
 package final class LogProvisioner: LoopService {
@@ -18,7 +18,7 @@ package final class LogProvisioner: LoopService {
     private var busy: BusyPartitions = BusyPartitions()
     private var created: NewReplicas = NewReplicas()
 
-    init(
+    package init(
         loop: ControlEnvironment, topics: HostedTopics, disks: DiskMonitor, roles: ReplicaRoles,
         syncer: PartitionSyncer,
         deferred: DeferredLogs
@@ -81,7 +81,7 @@ package final class LogProvisioner: LoopService {
     }
 
     /// Takes over what has been done so far. The next start of the broker does the rest.
-    func stop() { for work in orders.giveUp() { finish(work) } }
+    package func stop() { for work in orders.giveUp() { finish(work) } }
 
     // MARK: - Results
 
@@ -209,11 +209,11 @@ package final class LogProvisioner: LoopService {
         }
     }
 
-    func scheduleRemoval(of name: String, on disk: BrokerDisk, afterMs delayMs: Int64 = 0) {
+    package func scheduleRemoval(of name: String, on disk: BrokerDisk, afterMs delayMs: Int64 = 0) {
         removals.add(name, on: disk, due: loop.now.adding(milliseconds: delayMs))
     }
 
-    func removeDueDirectories() {
+    package func removeDueDirectories() {
         for removal in removals.takeDue(at: loop.now) {
             loop.work.run(removal, in: .maintenance(removal.disk)) { [unowned self] in
                 for (name, error) in removal.failures {

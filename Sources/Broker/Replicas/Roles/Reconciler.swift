@@ -1,9 +1,9 @@
 import BrokerRuntime
 import CommitLog
 import HashTreeCollections
-import Metadata
+package import Metadata
 import Partitions
-import Vocabulary
+package import Vocabulary
 
 /// Makes the local replicas match the committed metadata, topic by topic.
 ///
@@ -36,7 +36,7 @@ package final class Reconciler: LoopService {
     private let mover: LogMover
     private let losses: LostReplicas
 
-    init(
+    package init(
         loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, roles: ReplicaRoles,
         leaderChanges: LeaderChanges, provisioner: LogProvisioner, deferred: DeferredLogs, mover: LogMover,
         losses: LostReplicas
@@ -55,7 +55,7 @@ package final class Reconciler: LoopService {
     // MARK: - Queueing
 
     /// Queues the topics that the records affect.
-    func noteChanges(_ records: [MetadataRecord]) {
+    package func noteChanges(_ records: [MetadataRecord]) {
         // Consecutive changes of one topic are queued together.
         var run: (topic: TopicID, partitions: [Int32]) = (.zero, [])
         func endRun() {
@@ -93,11 +93,11 @@ package final class Reconciler: LoopService {
     }
 
     /// The broker's configuration provides the topics' defaults.
-    func noteDefaultsChanged() { for id in topics.all.keys.sorted() { topics.markChanged(id) } }
+    package func noteDefaultsChanged() { for id in topics.all.keys.sorted() { topics.markChanged(id) } }
 
     package var nextWake: Instant? { topics.hasChanges ? loop.now : nil }
 
-    func noteSnapshot() {
+    package func noteSnapshot() {
         // Deleted topics go first, because new ones may have their names.
         for id in topics.all.keys.sorted() where loop.image.topics[id] == nil { topics.markChanged(id) }
         for id in loop.image.topics.keys.sorted() { topics.markChanged(id) }

@@ -1,7 +1,7 @@
 import BrokerRuntime
 import Metadata
 import Partitions
-import Vocabulary
+package import Vocabulary
 
 /// Applies the committed state and configuration to local replicas. A change that meets a write in progress is
 /// retried, because the write may hang and this loop must not.
@@ -14,7 +14,7 @@ package final class ReplicaRoles: LoopService {
     private var restoring: [Partition] = []
     private var busy: BusyPartitions = BusyPartitions()
 
-    init(
+    package init(
         loop: ControlEnvironment, topics: HostedTopics, leaderChanges: LeaderChanges, syncer: PartitionSyncer,
         disks: DiskMonitor
     ) {

@@ -1,14 +1,14 @@
-import Partitions
-import Vocabulary
+package import Partitions
+package import Vocabulary
 
 /// A topic that runs here, or is coming up, or going away.
-final class RunningTopic {
+package final class RunningTopic {
     let name: String
-    let id: TopicID
+    package let id: TopicID
     /// What its partitions here are configured with.
-    var config: TopicConfig
+    package var config: TopicConfig
     /// By index, from 0 without gaps; nil where other brokers have the replicas, and where the log is still being made.
-    var partitions: [Partition?] = []
+    package var partitions: [Partition?] = []
     /// Partitions whose logs are being made or opened, and in which log directory.
     var beingMade = [Int32: Int]()
     /// How much of what was ordered for it in the log directories is not done yet.

@@ -1,13 +1,13 @@
 import CommitLog
-import Metadata
-import Partitions
-import Vocabulary
+package import Metadata
+package import Partitions
+package import Vocabulary
 
 /// The upkeep of the logs: who has to be visited when, and what all of them come to.
 ///
 /// Costs what changes. A log is visited when it has changed (its disk's `ChangeList` says so) or when time has given it something to do;
 /// one that is idle lies in a list and is not looked at.
-final class Upkeep {
+package final class Upkeep {
     private struct Entry {
         let partition: Partition
         let directory: Int
@@ -45,31 +45,31 @@ final class Upkeep {
     private var checkpointMs: Int64 = 60_000
     private var surveyMs: Int64 = 5000
     /// `replica.lag.time.max.ms`.
-    private(set) var lagMaxMs: Int64 = 30_000
+    package private(set) var lagMaxMs: Int64 = 30_000
     private var nextSurvey: Instant
     private var lastTick: Instant
     private var lastTime: Timestamp = 0
-    private(set) var nextTick: Instant
+    package private(set) var nextTick: Instant
 
     /// Partitions with followers that lacked records when they were visited last, and how many.
     private var lags = [TopicIDPartition: Int64]()
-    var replicaLagMax: Int64 { lags.values.max() ?? 0 }
+    package var replicaLagMax: Int64 { lags.values.max() ?? 0 }
 
     /// Partitions in which a transaction was open when they were visited last: where it begins, and since when it was seen there.
     private var openTransactions = [TopicIDPartition: (at: Offset, since: Instant)]()
 
     /// For how long one has held back readers, of the partitions led here.
-    func longestTransactionMs(now: Instant) -> Int64 {
+    package func longestTransactionMs(now: Instant) -> Int64 {
         openTransactions.lazy.filter { self.entries[$0.key]?.partition.isLed ?? false }.map { (now - $0.value.since) / 1_000_000 }.max() ?? 0
     }
 
     /// How many logs were visited so far.
-    private(set) var visits: UInt64 = 0
-    private(set) var logBytes: Int64 = 0
-    private(set) var segments = 0
-    private(set) var offlineCount = 0
-    private(set) var closedCount = 0
-    var count: Int { entries.count }
+    package private(set) var visits: UInt64 = 0
+    package private(set) var logBytes: Int64 = 0
+    package private(set) var segments = 0
+    package private(set) var offlineCount = 0
+    package private(set) var closedCount = 0
+    package var count: Int { entries.count }
 
     init(directories: Int, _ configs: TopicConfigs, now: Moment) {
         waiting = Array(repeating: Waiting(), count: directories)
@@ -129,10 +129,10 @@ final class Upkeep {
         openTransactions[partition.key] = nil
     }
 
-    func partition(_ id: TopicIDPartition) -> Partition? { entries[id]?.partition }
+    package func partition(_ id: TopicIDPartition) -> Partition? { entries[id]?.partition }
 
     /// In their order.
-    func partitions(in directory: Int? = nil, where isIncluded: (Partition) -> Bool = { _ in true }) -> [Partition] {
+    package func partitions(in directory: Int? = nil, where isIncluded: (Partition) -> Bool = { _ in true }) -> [Partition] {
         entries.values.compactMap { (directory == nil || $0.directory == directory) && isIncluded($0.partition) ? $0.partition : nil }.sorted { $0.id < $1.id }
     }
 
@@ -148,7 +148,7 @@ final class Upkeep {
     /// What is to be done now, a round for each directory at most, and none where one is under way.
     ///
     /// - Parameter changes: by directory, who has changed since the last call.
-    func tick(_ changes: [[TopicIDPartition]], now: Moment) -> [UpkeepRound.Order] {
+    package func tick(_ changes: [[TopicIDPartition]], now: Moment) -> [UpkeepRound.Order] {
         lastTick = now.instant
         setTick()
         for (directory, changed) in changes.enumerated() {
@@ -179,7 +179,7 @@ final class Upkeep {
     }
 
     /// The next round applies `retention.ms` up to that offset.
-    func permitRetention(in partition: Partition, upTo end: Offset) {
+    package func permitRetention(in partition: Partition, upTo end: Offset) {
         guard let entry = entries[partition.key], entry.partition === partition else { return }
         waiting[entry.directory].permits[partition.key] = end
         waiting[entry.directory].chores.append((partition.key, .retention))
@@ -217,7 +217,7 @@ final class Upkeep {
     }
 
     /// A round is over: what it saw says who is due when.
-    func ended(_ round: UpkeepRound, now: Moment) {
+    package func ended(_ round: UpkeepRound, now: Moment) {
         waiting[round.order.directory].isRoundUnderWay = false
         for partition in round.failedRetention where entries[partition.key]?.partition === partition && partition.offlineReason == nil {
             let due = Timestamp(milliseconds: now.timestamp.milliseconds + min(retentionMs, Self.retryMs))

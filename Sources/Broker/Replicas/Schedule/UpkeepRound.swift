@@ -1,9 +1,9 @@
 import BrokerRuntime
-import CommitLog
-import Metadata
-import Partitions
-import Ports
-import Vocabulary
+package import CommitLog
+package import Metadata
+package import Partitions
+package import Ports
+package import Vocabulary
 
 /// What an idle log does not need, and another needs now and then.
 struct Duties: OptionSet {
@@ -18,10 +18,10 @@ struct Duties: OptionSet {
 
 /// One round over logs of one disk that have changed or are due for something, off the control loop: their locks may be held by who
 /// writes, and the checkpoints are synced.
-final class UpkeepRound: Work, @unchecked Sendable {
-    struct Order {
+package final class UpkeepRound: Work, @unchecked Sendable {
+    package struct Order {
         /// Index of the log directory.
-        let directory: Int
+        package let directory: Int
         let chores: [(partition: Partition, duties: Duties)]
         /// Have changed: what is to be known of them after a crash is written down.
         let changed: [Partition]
@@ -29,7 +29,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
         var permits: [TopicIDPartition: Offset] = [:]
     }
 
-    let order: Order
+    package let order: Order
     private let checkpoints: Checkpoints?
     private let now: Timestamp
     private let expiryTime: Timestamp
@@ -42,27 +42,27 @@ final class UpkeepRound: Work, @unchecked Sendable {
 
     /// Nil: it is offline.
     private(set) var sights: [(partition: Partition, sight: LogStatus?)] = []
-    private(set) var deletions: [(partition: Partition, segments: [DeletedSegment], start: Offset, wake: UInt64)] = []
+    package private(set) var deletions: [(partition: Partition, segments: [DeletedSegment], start: Offset, wake: UInt64)] = []
     /// Logs with expired segments that may hold unfinished tasks.
-    private(set) var expiries: [(partition: Partition, expiry: LogExpiry)] = []
+    package private(set) var expiries: [(partition: Partition, expiry: LogExpiry)] = []
     /// Partitions that expire producers early, because they have too many.
-    private(set) var overProducerLimit: [Partition] = []
+    package private(set) var overProducerLimit: [Partition] = []
     /// Tiered logs whose local retention is due for records that are not uploaded.
-    private(set) var awaitingUpload: [(partition: Partition, end: Offset)] = []
+    package private(set) var awaitingUpload: [(partition: Partition, end: Offset)] = []
     /// Logs whose retention must be repeated.
     private(set) var failedRetention: [Partition] = []
-    private(set) var syncs: [SyncRequest] = []
+    package private(set) var syncs: [SyncRequest] = []
     /// Replicas that have been behind for too long are not in sync.
-    private(set) var proposals: [PartitionProposal] = []
+    package private(set) var proposals: [PartitionProposal] = []
     /// Partitions whose high watermark no longer waits for a follower.
-    private(set) var advanced: [(partition: Partition, wake: UInt64)] = []
-    private(set) var failures: [DiskError] = []
+    package private(set) var advanced: [(partition: Partition, wake: UInt64)] = []
+    package private(set) var failures: [DiskError] = []
 
     /// Logs visited in one step.
     private static let stepVisits = 64
 
     /// - Parameter checkpoints: nil: the directory is offline.
-    init(_ order: Order, _ checkpoints: Checkpoints?, lagMaxMs: Int64, fenced: [BrokerID] = [], hasShareGroups: Bool = false, now: Moment) {
+    package init(_ order: Order, _ checkpoints: Checkpoints?, lagMaxMs: Int64, fenced: [BrokerID] = [], hasShareGroups: Bool = false, now: Moment) {
         self.hasShareGroups = hasShareGroups
         self.fenced = fenced
         self.order = order

@@ -1,3 +1,8 @@
+package import CommitLog
+package import Metadata
+package import Partitions
+package import Vocabulary
+
 /// Lets a follower begin after records that are stored elsewhere.
 package protocol RecordSkipper: AnyObject {
     func shouldSkip(_ partition: Partition, leaderStart: Offset, isInSync: @autoclosure () -> Bool) -> Bool

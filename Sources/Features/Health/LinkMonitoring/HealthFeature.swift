@@ -1,3 +1,7 @@
+import BrokerCore
+import BrokerRuntime
+import Vocabulary
+
 /// Detects broken links between brokers, stalled loops and stale metadata.
 package struct HealthFeature: Feature {
     private let broker: Broker

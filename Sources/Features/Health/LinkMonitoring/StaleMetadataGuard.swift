@@ -2,6 +2,7 @@ import BrokerRuntime
 import HashTreeCollections
 import Metadata
 import Partitions
+import Replication
 import Requests
 import Vocabulary
 

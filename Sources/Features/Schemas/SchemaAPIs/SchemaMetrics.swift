@@ -1,3 +1,4 @@
+import BrokerRuntime
 import Synchronization
 package import Vocabulary
 

@@ -1,3 +1,10 @@
+import BrokerCore
+import BrokerRuntime
+import Partitions
+import ProduceFetch
+import Requests
+import Vocabulary
+
 /// The schema registry, and the validation of produced records.
 package struct SchemasFeature: Feature {
     package static var apis: [API] {

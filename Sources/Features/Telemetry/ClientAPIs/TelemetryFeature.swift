@@ -1,3 +1,9 @@
+import BrokerCore
+import BrokerRuntime
+import Metadata
+import Telemetry
+import Vocabulary
+
 /// The metrics that clients push (KIP-714), and the list of clients.
 package struct TelemetryFeature: Feature {
     package static var apis: [API] {

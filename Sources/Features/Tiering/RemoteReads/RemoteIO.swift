@@ -1,4 +1,4 @@
-import BrokerRuntime
+package import BrokerRuntime
 import CommitLog
 package import Metadata
 package import Partitions

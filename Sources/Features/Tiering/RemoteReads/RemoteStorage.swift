@@ -1,4 +1,4 @@
-import BrokerRuntime
+package import BrokerRuntime
 package import Metadata
 package import Ports
 package import RemoteLog

@@ -1,6 +1,6 @@
 package import CommitLog
 import Metadata
-import Partitions
+package import Partitions
 import Ports
 import Records
 package import RemoteLog

@@ -1,6 +1,7 @@
 import BrokerRuntime
 import Metadata
 import Partitions
+import Replicas
 import Vocabulary
 
 enum ProducerIDRequest: LoopMessage {

@@ -1,3 +1,8 @@
+import BrokerCore
+import BrokerRuntime
+import Coordinators
+import Vocabulary
+
 /// Producer ids and the transaction coordinator.
 package struct TransactionsFeature: Feature {
     package static var apis: [API] {

@@ -2,6 +2,7 @@ import BrokerRuntime
 import Coordination
 import HashTreeCollections
 import Metadata
+import MetadataLog
 import Partitions
 import Quorum
 import Vocabulary

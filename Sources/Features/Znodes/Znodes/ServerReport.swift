@@ -2,6 +2,7 @@ import BrokerRuntime
 import Consensus
 import Coordination
 import HashTreeCollections
+import MetadataLog
 import Ports
 import Quorum
 import Vocabulary

@@ -1,3 +1,8 @@
+package import BrokerRuntime
+package import Coordination
+import MetadataLog
+package import Quorum
+
 /// How other threads reach the quorum loop's znodes. Copying the tree takes constant time.
 package enum ZnodeAccess: LoopMessage {
     /// For the HTTP API, which reads the copy on its own thread.

@@ -1,5 +1,6 @@
 import BrokerRuntime
 import Coordination
+import MetadataLog
 import Quorum
 import Vocabulary
 import ZooKeeper

@@ -3,6 +3,8 @@ import Consensus
 import Coordination
 import HashTreeCollections
 import Metadata
+import MetadataLog
+import Peers
 import Quorum
 import Vocabulary
 import ZooKeeper

@@ -1,6 +1,8 @@
 package import BrokerRuntime
 import Consensus
 import Coordination
+import MetadataLog
+import Peers
 package import Quorum
 import Vocabulary
 import Wire

@@ -1,6 +1,7 @@
 import Authentication
 import BrokerRuntime
 import Coordination
+import Peers
 import Quorum
 import Vocabulary
 import ZooKeeper

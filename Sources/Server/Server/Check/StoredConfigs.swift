@@ -2,9 +2,9 @@ import BrokerRuntime
 import Host
 import Logging
 import Metadata
+import MetadataLog
 import Partitions
 import Ports
-import Quorum
 import Vocabulary
 
 /// The dynamic values in the cluster metadata that concern one broker. They win over its configuration.

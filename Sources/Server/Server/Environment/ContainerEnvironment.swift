@@ -1,6 +1,6 @@
 import Glibc
 import Metadata
-import Quorum
+import MetadataLog
 import Vocabulary
 
 /// A broker's configuration from the variables of the Apache, Confluent, Bitnami and Debezium Kafka images.

@@ -1,7 +1,7 @@
 import BrokerRuntime
 import CommitLog
 import Host
-import Quorum
+import MetadataLog
 import Vocabulary
 
 /// Formats a container's empty volume before its first start.

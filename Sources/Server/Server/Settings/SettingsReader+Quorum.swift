@@ -1,5 +1,5 @@
 import BrokerRuntime
-import Quorum
+import MetadataLog
 import Vocabulary
 
 /// The quorum's and ZooKeeper's properties.

@@ -4,7 +4,7 @@ import ClientRuntime
 import CommandSupport
 import Glibc
 import Metadata
-import Quorum
+import MetadataLog
 import RemoteLog
 import Server
 import Vocabulary

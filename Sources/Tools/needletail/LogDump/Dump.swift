@@ -2,7 +2,7 @@ import ClientRuntime
 import CommandSupport
 import CommitLog
 import Glibc
-import Quorum
+import MetadataLog
 import Vocabulary
 
 /// One run of `log dump`: goes through the files below a path and keeps count.

@@ -1,8 +1,8 @@
 import ClientRuntime
 import CommandSupport
 import Glibc
+import MetadataLog
 import Records
-import Quorum
 import Vocabulary
 
 /// The quorum's own files in `__cluster_metadata-0`: snapshots of topics, configurations and znodes, `123-4.checkpoint`

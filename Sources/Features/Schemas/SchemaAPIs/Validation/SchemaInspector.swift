@@ -1,4 +1,5 @@
 package import BrokerRuntime
+import ProduceFetch
 package import Records
 package import Requests
 import SchemaModel
