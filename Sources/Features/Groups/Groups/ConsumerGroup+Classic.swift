@@ -11,10 +11,10 @@ extension ConsumerGroup {
     func join(_ request: JoinGroupRequest, _ caller: Caller, _ image: ClusterImage) -> JoinGroupResponse {
         func refuse(_ code: ErrorCode, _ id: String = "") -> JoinGroupResponse { JoinGroupResponse(refusing: code, id, caller.version) }
         if desk.settings.consumer.migration == .disabled { return refuse(.inconsistentGroupProtocol) }
-        let known = request.groupInstanceId.flatMap { instances[$0] }
-        if members[request.memberId] == nil, known == nil, members.count >= desk.settings.consumer.sizeMax { return refuse(.groupMaxSizeReached) }
+        let known = members[instance: request.groupInstanceId]
+        do { try members.checkCapacity(for: request.memberId, instance: request.groupInstanceId, sizeMax: desk.settings.consumer.sizeMax) } catch { return refuse(error.code) }
         let names = Set(request.protocols.map(\.name.exact))
-        let others = members.values.filter { $0.id.exact != request.memberId.exact && $0.id.exact != known?.exact }.compactMap(\.classic)
+        let others = members.values.filter { $0.id.exact != request.memberId.exact && $0.id.exact != known?.id.exact }.compactMap(\.classic)
         guard request.protocolType == Self.classicProtocolType, let wish = request.protocols.first,
             names.contains(where: { name in others.allSatisfy { $0.protocols.contains { $0.name.exact == name } } })
         else { return refuse(.inconsistentGroupProtocol) }
@@ -22,31 +22,23 @@ extension ConsumerGroup {
         guard let subscription = ConsumerSubscription(wish.metadata) else { return refuse(.inconsistentGroupProtocol) }
 
         var member: ConsumerMember
-        if let instance = request.groupInstanceId, let known {
-            if request.memberId.isEmpty {
-                member = replace(known, by: desk.newMemberID(instance))
-            } else if request.memberId.exact == known.exact {
-                member = members[known]!
-            } else {
-                return refuse(.fencedInstanceId)
-            }
-        } else if request.memberId.isEmpty {
-            member = ConsumerMember(id: desk.newMemberID(request.groupInstanceId ?? caller.clientID))
-        } else if request.groupInstanceId != nil {
-            return refuse(.unknownMemberId)
+        if request.memberId.isEmpty {
+            let id = desk.newMemberID(request.groupInstanceId ?? caller.clientID)
+            member = known.map { replace($0, by: id) } ?? ConsumerMember(id: id)
+        } else if let instance = request.groupInstanceId {
+            do { member = try members.existing(request.memberId, instance: instance) } catch { return refuse(error.code) }
         } else {
             member = members[request.memberId] ?? ConsumerMember(id: request.memberId)
         }
-        let isNew = members[member.id] == nil
         (member.instanceID, member.rackID, member.clientID, member.host) = (request.groupInstanceId ?? member.instanceID, subscription.rackID, caller.clientID, caller.host)
         (member.topics, member.pattern, member.assignor) = (Set(subscription.topics.map(\.exact)).sorted(), nil, nil)
         member.rebalanceTimeoutMs = request.rebalanceTimeoutMs < 0 ? request.sessionTimeoutMs : request.rebalanceTimeoutMs
         member.classic = ConsumerMember.Classic(sessionTimeoutMs: request.sessionTimeoutMs, protocols: request.protocols)
         let owned = PartitionSet(subscription.owned.compactMap { topic, partitions in image.topic(named: topic).map { ($0.id, partitions) } })
-        let after = settle(member, owned: owned, image, isNew ? "\(member.name) joined" : "\(member.name) changed its subscription")
-        heard(of: after)
+        let after = admit(member, owned: owned, image)
+        restartSession(of: after)
         // Now it is to ask for its assignment.
-        desk.set(.owing(group: id.exact, member: after.id.exact), inMs: after.rebalanceTimeoutMs)
+        setRebalanceTimer(of: after, inMs: after.rebalanceTimeoutMs)
 
         var answer = JoinGroupResponse()
         (answer.memberId, answer.generationId) = (after.id, after.epoch)
@@ -54,27 +46,24 @@ extension ConsumerGroup {
         return answer
     }
 
-    private func classicMember(_ memberID: String, instance: String?, generation: Int32) -> Result<ConsumerMember, GroupRefusal> {
-        if let instance {
-            guard let known = instances[instance] else { return .failure(GroupRefusal(.unknownMemberId)) }
-            if known.exact != memberID.exact { return .failure(GroupRefusal(.fencedInstanceId)) }
-        }
-        guard let member = members[memberID], member.classic != nil else { return .failure(GroupRefusal(.unknownMemberId)) }
-        return generation == member.epoch ? .success(member) : .failure(GroupRefusal(.illegalGeneration))
+    private func classicMember(_ memberID: String, instance: String?, generation: Int32) throws(GroupRefusal) -> ConsumerMember {
+        let member = try members.existing(memberID, instance: instance)
+        guard member.classic != nil else { throw GroupRefusal(.unknownMemberId) }
+        guard generation == member.epoch else { throw GroupRefusal(.illegalGeneration) }
+        return member
     }
 
     func sync(_ request: SyncGroupRequest, _ image: ClusterImage) -> SyncGroupResponse {
         let member: ConsumerMember
-        switch classicMember(request.memberId, instance: request.groupInstanceId, generation: request.generationId) {
-        case .failure(let refusal): return SyncGroupResponse(refusing: refusal.code)
-        case .success(let found): member = found
+        do { member = try classicMember(request.memberId, instance: request.groupInstanceId, generation: request.generationId) } catch {
+            return SyncGroupResponse(refusing: error.code)
         }
         let wish = member.classic!.protocols[0]
         if request.protocolType.map({ $0 != Self.classicProtocolType }) ?? false || request.protocolName.map({ $0.exact != wish.name.exact }) ?? false {
             return SyncGroupResponse(refusing: .inconsistentGroupProtocol)
         }
-        desk.deadlines.cancel(.owing(group: id.exact, member: member.id.exact))
-        heard(of: member)
+        setRebalanceTimer(of: member, inMs: nil)
+        restartSession(of: member)
         var answer = SyncGroupResponse()
         (answer.protocolType, answer.protocolName) = (Self.classicProtocolType, wish.name)
         answer.assignment = ConsumerSubscription.assignment(member.assigned.set, in: image, like: wish.metadata)
@@ -83,26 +72,18 @@ extension ConsumerGroup {
 
     /// It is asked to join again when there is something to let go of, or something new for it.
     func heartbeat(_ request: HeartbeatRequest) -> ErrorCode {
-        switch classicMember(request.memberId, instance: request.groupInstanceId, generation: request.generationId) {
-        case .failure(let refusal): return refusal.code
-        case .success(let member):
-            heard(of: member)
-            guard member.epoch < epoch || member.state == .unrevoked || member.state == .unreleased && !waitsForOthers(member) else { return .none }
-            let owing = GroupTimer.owing(group: id.exact, member: member.id.exact)
-            if !desk.deadlines.isSet(owing) { desk.set(owing, inMs: member.rebalanceTimeoutMs) }
-            return .rebalanceInProgress
-        }
+        let member: ConsumerMember
+        do { member = try classicMember(request.memberId, instance: request.groupInstanceId, generation: request.generationId) } catch { return error.code }
+        restartSession(of: member)
+        guard member.epoch < epoch || member.state == .unrevoked || member.state == .unreleased && !waitsForOthers(member) else { return .none }
+        setRebalanceTimer(of: member, inMs: member.rebalanceTimeoutMs, restarts: false)
+        return .rebalanceInProgress
     }
 
     func leave(_ memberID: String, instance: String?) -> ErrorCode {
-        var id = memberID
-        if let instance {
-            guard let known = instances[instance] else { return .unknownMemberId }
-            if !memberID.isEmpty, memberID.exact != known.exact { return .fencedInstanceId }
-            id = known
-        }
-        guard members[id] != nil else { return .unknownMemberId }
-        drop(id, because: "left")
+        // An administrator removes a static member by its instance id alone.
+        let id = memberID.isEmpty ? members[instance: instance]?.id ?? "" : memberID
+        do { remove(try members.existing(id, instance: instance).id, because: "left") } catch { return error.code }
         return .none
     }
 
@@ -137,18 +118,17 @@ extension ConsumerGroup {
                     member.assigned[topic, partition] = epoch
                 }
             }
-            put(member)
-            replay(target: assigned, of: member.id)
+            apply(member, as: member.id)
+            apply(.target(member: member.id, assigned))
         }
     }
 
     /// Writes down all of it.
     func saveAll() {
-        saveEpoch()
-        saveAssignmentEpoch()
-        for member in membersInOrder() {
-            desk.records += [member.metadataRecord(id), member.assignmentRecord(id), ConsumerMember.targetRecord(id, member.id, targets[member.id] ?? PartitionSet())]
-            heard(of: member)
+        writeEpochs()
+        for member in members.sorted {
+            write(member.metadataRecord, member.assignmentRecord, .target(member: member.id, target(of: member)))
+            restartSession(of: member)
         }
     }
 }
@@ -173,7 +153,7 @@ extension ClassicGroup {
         self.init(group.id, group.desk)
         generation = group.epoch
         protocolType = "consumer"
-        for member in group.membersInOrder() {
+        for member in group.members.sorted {
             let form = member.classic!
             lastOrder += 1
             add(

@@ -3,273 +3,176 @@ import HashTreeCollections
 import Messages
 import Metadata
 import Vocabulary
-import Wire
 
-/// A group whose partitions the broker shares out (KIP-848). Each member is told what to let go of and, once others have let go of it, what is new:
-/// nobody stops for the others.
+/// A group of consumers whose partitions the broker assigns (KIP-848).
 ///
-/// Three numbers: the group's epoch rises with each change of members, subscriptions or topics; the assignment's epoch says of which of them the
-/// present assignment is; a member's epoch, how far it has followed.
-final class ConsumerGroup {
+/// Each member first revokes partitions, and then gets those that others have released. No member pauses for another.
+final class ConsumerGroup: AssignedGroup {
+    static let type: GroupType = .consumer
+
     let id: String
     let desk: GroupDesk
-    private(set) var epoch: Int32 = 0
-    private(set) var assignmentEpoch: Int32 = 0
-    /// By the clock that never jumps; nil: not in this coordinator's time.
-    private var assignedAt: Instant?
-    private(set) var members: [ExactText: ConsumerMember] = [:]
-    /// Member ids by their instances.
-    private(set) var instances: [ExactText: String] = [:]
-    /// What is meant for each.
-    private(set) var targets: [ExactText: PartitionSet] = [:]
-    /// Who has a partition, or has still to let go of it.
+    let members: Membership<ConsumerMember>
+    let topics: SubscribedTopics
+    private var targets: [ExactText: PartitionSet] = [:]
+    /// A member owns a partition until it has revoked it.
     private var owners: [TopicID: [Int32: ExactText]] = [:]
-    /// Of the topics that members read: changes with them.
-    private(set) var topicsHash: Int64 = 0
-    /// The cluster's metadata when that was looked at last.
-    private var lookedAt: Offset = -1
-    /// What the members' patterns came to; those that are missing are to be looked up.
-    private(set) var patterns: [ExactText: [ExactText]] = [:]
-    /// Of which topics.
-    private var patternTopics = TreeDictionary<ExactText, TopicID>()
-    /// With an authorizer: the part of `patterns` that each member may describe, and the ACLs that decided it.
-    private var visibleTopics: [PatternView: [ExactText]] = [:]
-    private var aclGeneration: UInt64 = 0
-    /// How many members name a topic, or have a pattern.
-    private var nameCounts: [ExactText: Int] = [:]
-    private var patternCounts: [ExactText: Int] = [:]
-    private(set) var emptySince: Timestamp
+    private var topicsHash: Int64 = 0
+    /// The metadata offset at which `topicsHash` was computed.
+    private var hashedOffset: Offset = -1
+    private var assignedAt: Instant?
 
     init(_ id: String, _ desk: GroupDesk) {
-        self.id = id
-        self.desk = desk
-        emptySince = desk.now.timestamp
+        (self.id, self.desk, members) = (id, desk, Membership(.consumer, id, desk, epoch: 0))
+        topics = SubscribedTopics(members, desk)
         if let name = EquivalentName(id) { desk.consumerGroupSpellings[name] = id.exact }
     }
 
-    enum State: String { case empty = "Empty", assigning = "Assigning", reconciling = "Reconciling", stable = "Stable" }
-
-    var state: State {
-        if members.isEmpty { return .empty }
-        if assignmentEpoch < epoch { return .assigning }
-        return members.values.allSatisfy { $0.epoch == ConsumerMember.awayEpoch || $0.state == .stable && $0.epoch == assignmentEpoch } ? .stable : .reconciling
-    }
-
-    func membersInOrder() -> [ConsumerMember] { members.values.sorted { $0.id.exact < $1.id.exact } }
-
-    // MARK: - Epochs
-
-    func raiseEpoch(because cause: String) {
-        epoch = epoch == .max ? 1 : epoch + 1
-        desk.note(id, epoch, cause)
-        saveEpoch()
-    }
-
-    func beginEpochs(at epoch: Int32) { (self.epoch, assignmentEpoch) = (epoch, epoch) }
-
-    func saveEpoch() {
-        var value = ConsumerGroupMetadataValue()
-        (value.epoch, value.metadataHash) = (epoch, topicsHash)
-        desk.records.append(CoordinatorRecord(ConsumerGroupMetadataKey.recordType, groupKey, value))
-    }
-
-    private var groupKey: ConsumerGroupMetadataKey {
-        var key = ConsumerGroupMetadataKey()
-        key.groupId = id
-        return key
-    }
-
-    /// However it came to an end.
     deinit {
-        if let name = EquivalentName(id), desk.consumerGroupSpellings[name] == id.exact { desk.consumerGroupSpellings[name] = nil }
-        desk.consumerCount -= members.count
-        for member in members.values { desk.metadataBytes -= member.metadataBytes }
-    }
-
-    // MARK: - Members
-
-    /// Takes the place of what was known of it.
-    func put(_ member: ConsumerMember) {
-        let old = members[member.id]
-        if let instance = old?.instanceID, instances[instance]?.exact == member.id.exact { instances[instance] = nil }
-        if old?.assigned != member.assigned || old?.revoking != member.revoking {
-            if let old { free(old) }
-            for held in [member.assigned, member.revoking] { held.forEach { topic, partition, _ in owners[topic, default: [:]][partition] = member.id.exact } }
-        }
-        if let instance = member.instanceID { instances[instance] = member.id }
-        if old?.saysTheSame(as: member) != true {
-            if let old { count(old, by: -1) }
-            count(member, by: 1)
-        }
-        members[member.id] = member
-    }
-
-    private func count(_ member: ConsumerMember, by difference: Int) {
-        desk.metadataBytes += difference * member.metadataBytes
-        desk.consumerCount += difference
-        func add(_ name: ExactText, to counts: inout [ExactText: Int]) {
-            let count = counts[name, default: 0] + difference
-            counts[name] = count == 0 ? nil : count
-        }
-        for topic in member.topics { add(topic, to: &nameCounts) }
-        if let pattern = member.pattern { add(pattern, to: &patternCounts) }
-    }
-
-    private func free(_ member: ConsumerMember) {
-        for held in [member.assigned, member.revoking] {
-            held.forEach { topic, partition, _ in
-                if owners[topic]?[partition] == member.id.exact { owners[topic]![partition] = nil }
-                if owners[topic]?.isEmpty == true { owners[topic] = nil }
-            }
+        if let name = EquivalentName(id), desk.consumerGroupSpellings[name] == id.exact {
+            desk.consumerGroupSpellings[name] = nil
         }
     }
 
-    /// Nothing is left of it, in memory and in the log.
-    @discardableResult
-    func remove(_ memberID: String) -> ConsumerMember? {
-        guard let member = members.removeValue(forKey: memberID.exact) else { return nil }
-        if let instance = member.instanceID, instances[instance]?.exact == memberID.exact { instances[instance] = nil }
-        free(member)
-        count(member, by: -1)
-        targets[memberID] = nil
-        desk.deadlines.cancel(.session(group: id.exact, member: memberID.exact))
-        desk.deadlines.cancel(.owing(group: id.exact, member: memberID.exact))
-        desk.records += ConsumerMember.tombstones(id, memberID)
-        if members.isEmpty { emptySince = desk.now.timestamp }
-        return member
+    var stateName: String {
+        if isEmpty { return "Empty" }
+        if targetEpoch < epoch { return "Assigning" }
+        let isStable = members.values.allSatisfy {
+            $0.epoch == ConsumerMember.awayEpoch || $0.state == .stable && $0.epoch == targetEpoch
+        }
+        return isStable ? "Stable" : "Reconciling"
     }
 
     func owner(of topic: TopicID, _ partition: Int32) -> ExactText? { owners[topic]?[partition] }
+    func target(of member: ConsumerMember) -> PartitionSet { targets[member.id] ?? PartitionSet() }
+    func subscribedTopics(of member: ConsumerMember) -> [ExactText] { topics.names(for: member, targets) }
 
-    /// All of it goes from the log.
-    func forget() {
-        for member in members.keys.sorted() { remove(member.text) }
-        var assignment = ConsumerGroupTargetAssignmentMetadataKey()
-        assignment.groupId = id
-        desk.records.append(CoordinatorRecord(ConsumerGroupTargetAssignmentMetadataKey.recordType, assignment, nil))
-        desk.records.append(CoordinatorRecord(ConsumerGroupMetadataKey.recordType, groupKey, nil))
-        desk.deadlines.cancel(.patterns(group: id.exact))
+    func sessionTimeoutMs(of member: ConsumerMember) -> Int32 {
+        member.classic?.sessionTimeoutMs ?? desk.consumerSettings(of: id).sessionTimeoutMs
     }
 
-    // MARK: - What they read
-
-    func topics(of member: ConsumerMember) -> [ExactText] {
-        guard let found = matches(of: member), !found.isEmpty else { return member.topics }
-        return member.topics.isEmpty ? found : Set(member.topics).union(found).sorted()
+    func wake() {
+        startMemberTimers()
+        if topics.hasPatterns { desk.set(.patterns(group: id.exact), inMs: 1000) }
     }
 
-    private func matches(of member: ConsumerMember) -> [ExactText]? {
-        guard let pattern = member.pattern else { return nil }
-        guard desk.settings.consumer.authorizesPatterns else { return patterns[pattern] }
-        if let view = PatternView(of: member), let visible = visibleTopics[view] { return visible }
-        // Until its permissions are known, a member keeps its topics and gets no others.
-        let kept = Set((targets[member.id] ?? PartitionSet()).sorted.map { $0.0 })
-        return kept.isEmpty ? nil : patterns[pattern]?.filter { patternTopics[$0].map(kept.contains) ?? false }
-    }
+    // MARK: - Records
 
-    /// Whether the member's permissions have still to be applied to its pattern.
-    func lacksView(_ member: ConsumerMember) -> Bool { PatternView(of: member).map { visibleTopics[$0] == nil } ?? false }
-
-    func views(of patterns: [ExactText]) -> [PatternView] {
-        var seen: Set<PatternView> = []
-        let wanted = Set(patterns)
-        return membersInOrder().compactMap { PatternView(of: $0) }.filter { wanted.contains($0.pattern) && seen.insert($0).inserted }
-    }
-
-    private var patternsLackingViews: Set<ExactText> {
-        desk.settings.consumer.authorizesPatterns ? Set(members.values.filter(lacksView).compactMap(\.pattern)) : []
-    }
-
-    func reads(_ topic: String) -> Bool { nameCounts[topic] != nil || patternCounts.keys.contains { patterns[$0]?.contains(topic.exact) == true } }
-
-    var hasPatterns: Bool { !patternCounts.isEmpty }
-
-    /// Whose topics were never looked up.
-    var hasNewPatterns: Bool { patternCounts.keys.contains { patterns[$0] == nil } || !patternsLackingViews.isEmpty }
-
-    /// Patterns whose topics are not known, or may be others by now. Each is to be held against each topic, which may take long.
-    func patternsToLookUp(in image: ClusterImage) -> [ExactText] {
-        let haveACLsChanged = !visibleTopics.isEmpty && aclGeneration != image.acls.generation
-        let lackingViews = patternsLackingViews
-        return patternCounts.keys.filter {
-            patterns[$0] == nil || haveACLsChanged || lackingViews.contains($0) || patternTopics != image.topicIDs
-        }.sorted()
-    }
-
-    /// - Returns: whether any member's topics have changed.
-    func found(_ topics: [ExactText: [ExactText]], visible: [PatternView: [ExactText]], in image: ClusterImage) -> Bool {
-        let before = members.mapValues { matches(of: $0) ?? [] }
-        (patternTopics, aclGeneration) = (image.topicIDs, image.acls.generation)
-        // Who came with it waits for the first assignment that knows what it means.
-        if hasNewPatterns { assignedAt = nil }
-        for (pattern, names) in topics { patterns[pattern] = names }
-        for pattern in patterns.keys where patternCounts[pattern] == nil { patterns[pattern] = nil }
-        let used = Set(members.values.compactMap { PatternView(of: $0) })
-        visibleTopics = visibleTopics.filter { topics[$0.key.pattern] == nil }.merging(visible) { $1 }.filter { used.contains($0.key) }
-        return members.contains { before[$0.key] != matches(of: $0.value) ?? [] }
-    }
-
-    /// The matches of all patterns, without those that no subscriber may describe.
-    private var matchedTopics: [ExactText] {
-        guard desk.settings.consumer.authorizesPatterns, hasPatterns else { return patternCounts.keys.flatMap { patterns[$0] ?? [] } }
-        var seen: Set<PatternView> = []
-        return members.values.flatMap { member -> [ExactText] in
-            if let view = PatternView(of: member), visibleTopics[view] != nil, !seen.insert(view).inserted { return [] }
-            return matches(of: member) ?? []
+    func apply(_ record: ConsumerRecord) {
+        switch record {
+        case .epoch(let value?):
+            members.apply(epoch: value.epoch)
+            topicsHash = value.metadataHash
+        case .targetEpoch(let value?): members.apply(targetEpoch: value.assignmentEpoch)
+        case .target(let id, let target): targets[id] = target
+        case .current(let id, let value?): apply(to: id) { $0.apply(value) }
+        case .metadata(let id, let value?): apply(to: id) { $0.apply(value) }
+        case .metadata(let id, nil): apply(nil, as: id)
+        case .epoch(nil), .targetEpoch(nil), .current(_, nil): break
         }
     }
 
-    /// - Returns: whether topics that members read have come, gone or grown since the last look.
-    func lookAtTopics(in image: ClusterImage, again: Bool) -> Bool {
-        guard again || lookedAt != image.lastOffset else { return false }
-        lookedAt = image.lastOffset
-        let hash = image.hash(ofTopics: Set(nameCounts.keys).union(matchedTopics))
-        defer { topicsHash = hash }
-        return topicsHash != hash
+    func memberChanged(from old: ConsumerMember?, to new: ConsumerMember?) {
+        topics.memberChanged(from: old, to: new)
+        if old?.assigned == new?.assigned, old?.revoking == new?.revoking { return }
+        for held in [old?.assigned, old?.revoking] {
+            held?.visit { topic, partition, _ in
+                if owners[topic]?[partition] == old?.id.exact { owners[topic]?[partition] = nil }
+                if owners[topic]?.isEmpty == true { owners[topic] = nil }
+            }
+        }
+        for held in [new?.assigned, new?.revoking] {
+            held?.visit { topic, partition, _ in owners[topic, default: [:]][partition] = new?.id.exact }
+        }
     }
 
-    // MARK: - Who gets what
+    func epochRecord(_ epoch: Int32) -> ConsumerRecord {
+        var value = ConsumerGroupMetadataValue()
+        (value.epoch, value.metadataHash) = (epoch, topicsHash)
+        return .epoch(value)
+    }
 
-    /// The assignment follows the group's epoch, but not more often than is good for it.
+    private func targetEpochRecord(_ epoch: Int32) -> ConsumerRecord {
+        var value = ConsumerGroupTargetAssignmentMetadataValue()
+        (value.assignmentEpoch, value.assignmentTimestamp) = (epoch, desk.now.timestamp.milliseconds)
+        return .targetEpoch(value)
+    }
+
+    /// A new group's epochs are written together with its first members.
+    func beginEpochs(at epoch: Int32) {
+        members.apply(epoch: epoch)
+        members.apply(targetEpoch: epoch)
+    }
+
+    func writeEpochs() { write(epochRecord(epoch), targetEpochRecord(targetEpoch)) }
+
+    /// A static member that has restarted inherits its assignment, without a rebalance.
+    func replace(_ old: ConsumerMember, by id: String) -> ConsumerMember {
+        let (member, target) = (ConsumerMember(id: id, from: old), targets[old.id])
+        erase(old)
+        write(member.metadataRecord, member.assignmentRecord)
+        if let target { write(.target(member: id, target)) }
+        return member
+    }
+
+    func forget() {
+        for member in members.sorted { erase(member) }
+        write(.targetEpoch(nil), .epoch(nil))
+        desk.deadlines.cancel(.patterns(group: id.exact))
+    }
+
+    // MARK: - Assignment
+
+    /// - Returns: whether any member's topics have changed.
+    func found(
+        _ matches: [ExactText: [ExactText]], visible: [PatternView: [ExactText]], in image: ClusterImage
+    ) -> Bool {
+        // A member with a new pattern is waiting for its first assignment.
+        if topics.hasNewPatterns { assignedAt = nil }
+        return topics.update(matches, visible: visible, in: image, targets)
+    }
+
+    /// - Returns: whether subscribed topics were created, deleted or enlarged. The caller then raises the epoch.
+    func refreshTopicsHash(_ image: ClusterImage, force: Bool) -> Bool {
+        guard force || hashedOffset != image.lastOffset else { return false }
+        hashedOffset = image.lastOffset
+        let hash = image.hash(ofTopics: topics.allNames(targets))
+        return exchange(&topicsHash, with: hash) != hash
+    }
+
+    /// The target assignment follows the group epoch, at most once per assignment interval.
     func assignIfDue(_ image: ClusterImage) {
-        guard assignmentEpoch < epoch else { return }
-        if let assignedAt, desk.now.instant < assignedAt.adding(milliseconds: desk.consumerSettings(of: id).assignmentIntervalMs) { return }
+        guard targetEpoch < epoch else { return }
+        let intervalMs = desk.consumerSettings(of: id).assignmentIntervalMs
+        if let assignedAt, desk.now.instant < assignedAt.adding(milliseconds: intervalMs) { return }
         var counts: [TopicID: Int32] = [:]
-        // Most say the same as the one before.
+        // Most members have the same subscription.
         var last: (names: [ExactText], pattern: ExactText?, topics: [TopicID])?
-        let wishes = members.values.map { member in
+        let candidates = members.values.map { member in
             let hasOwnView = member.pattern != nil && desk.settings.consumer.authorizesPatterns
             if last == nil || hasOwnView || last!.names != member.topics || last!.pattern != member.pattern {
-                let topics = topics(of: member).compactMap { image.topic(named: $0.text) }
+                let topics = subscribedTopics(of: member).compactMap { image.topic(named: $0.text) }
                 for topic in topics { counts[topic.id] = topic.partitionCount }
                 last = (member.topics, member.pattern, topics.map(\.id))
             }
             return Assignor.Member(
-                id: member.id, instanceID: member.instanceID, rackID: member.rackID, topics: last!.topics, current: targets[member.id] ?? PartitionSet())
+                id: member.id, instanceID: member.instanceID, rackID: member.rackID, topics: last!.topics,
+                current: target(of: member))
         }
-        let found = assignor.assign(to: wishes, counts) { topic, partition in
-            Set((image.partition(topic, partition)?.replicas ?? []).compactMap { image.broker($0)?.rack?.exact })
+        let found = assignor.assign(to: candidates, counts) { topic, partition in
+            Set(
+                (image.partition(topic, partition)?.replicas ?? []).compactMap {
+                    image.broker($0)?.rack?.exact
+                })
         }
-        for (member, target) in found.sorted(by: { $0.key < $1.key }) where targets[member] != target { setTarget(target, of: member.text) }
-        assignmentEpoch = epoch
+        for (member, target) in found.sorted(by: { $0.key < $1.key }) where targets[member] != target {
+            write(.target(member: member.text, target))
+        }
         assignedAt = desk.now.instant
-        saveAssignmentEpoch()
+        write(targetEpochRecord(epoch))
     }
 
-    func saveAssignmentEpoch() {
-        var key = ConsumerGroupTargetAssignmentMetadataKey()
-        key.groupId = id
-        var value = ConsumerGroupTargetAssignmentMetadataValue()
-        (value.assignmentEpoch, value.assignmentTimestamp) = (assignmentEpoch, desk.now.timestamp.milliseconds)
-        desk.records.append(CoordinatorRecord(ConsumerGroupTargetAssignmentMetadataKey.recordType, key, value))
-    }
-
-    func setTarget(_ target: PartitionSet, of member: String) {
-        targets[member] = target
-        desk.records.append(ConsumerMember.targetRecord(id, member, target))
-    }
-
-    /// What most members ask for; the first of the settings where nobody does.
+    /// The one that most members request, or else the first that is configured.
     var assignor: Assignor {
         let offered = desk.settings.consumer.assignors.compactMap(Assignor.init)
         var votes: [ExactText: Int] = [:]
@@ -279,42 +182,29 @@ final class ConsumerGroup {
         let most = votes.values.max() ?? 0
         return offered.first { most > 0 && votes[$0.rawValue] == most } ?? offered.first ?? .uniform
     }
-}
 
-// MARK: - As an earlier coordinator left it
+    // MARK: - Offsets
 
-extension ConsumerGroup {
-    func replay(epoch: Int32, topicsHash: Int64) { (self.epoch, self.topicsHash) = (epoch, topicsHash) }
+    func reads(_ topic: String) -> Bool { topics.contains(topic) }
 
-    func replay(assignmentEpoch: Int32) { self.assignmentEpoch = assignmentEpoch }
-
-    func replay(_ memberID: String, _ change: (inout ConsumerMember) -> Void) {
-        var member = members[memberID] ?? ConsumerMember(id: memberID)
-        change(&member)
-        put(member)
+    func assignedTopics(in image: ClusterImage) -> Set<ExactText> {
+        image.names(ofTopics: members.values.flatMap(\.assigned.epochs.keys))
     }
 
-    func replay(target: PartitionSet?, of member: String) { targets[member] = target }
-
-    func replayRemoval(of memberID: String) {
-        guard let member = members.removeValue(forKey: memberID.exact) else { return }
-        if let instance = member.instanceID, instances[instance]?.exact == memberID.exact { instances[instance] = nil }
-        free(member)
-        count(member, by: -1)
-    }
-
-    /// Its timers begin: this broker coordinates it now. Its members have a whole session to be heard of.
-    func wake() {
-        for member in membersInOrder() {
-            heard(of: member)
-            if member.state == .unrevoked { desk.set(.owing(group: id.exact, member: member.id.exact), inMs: member.rebalanceTimeoutMs) }
+    func commitCheck(for request: OffsetCommitRequest, version: Int16) -> CommitCheck {
+        let epoch = request.generationIdOrMemberEpoch
+        let error = errorForOffsetFetch(by: request.memberId, epoch: epoch, version: version)
+        guard error == .staleMemberEpoch, let member = members[request.memberId], epoch < member.epoch else {
+            return { _, _, _ in error }
         }
-        if hasPatterns { desk.set(.patterns(group: id.exact), inMs: 1000) }
+        // An earlier epoch is valid for a partition that the member has held since then (KIP-1251).
+        return { _, topic, partition in member.assigned[topic, partition] ?? .max <= epoch ? nil : error }
     }
 
-    func restartSessions() { for member in membersInOrder() { heard(of: member) } }
-
-    func heard(of member: ConsumerMember) {
-        desk.set(.session(group: id.exact, member: member.id.exact), inMs: member.classic?.sessionTimeoutMs ?? desk.consumerSettings(of: id).sessionTimeoutMs)
+    func errorForOffsetFetch(by memberID: String, epoch: Int32, version: Int16) -> ErrorCode? {
+        guard let member = members[memberID] else { return epoch < 0 && isEmpty ? nil : .unknownMemberId }
+        if member.classic != nil { return epoch == member.epoch ? nil : .illegalGeneration }
+        if version < 9 { return .unsupportedVersion }
+        return epoch == member.epoch ? nil : .staleMemberEpoch
     }
 }

@@ -1,10 +1,9 @@
-import Coordinators
 import Messages
 import Vocabulary
 
 /// What is kept of a member, in Kafka's own records.
 extension ConsumerMember {
-    func metadataRecord(_ group: String) -> CoordinatorRecord {
+    var metadataRecord: ConsumerRecord {
         var value = ConsumerGroupMemberMetadataValue()
         (value.instanceId, value.rackId, value.clientId, value.clientHost) = (instanceID, rackID, clientID, host)
         (value.subscribedTopicNames, value.subscribedTopicRegex) = (topics.map(\.text), pattern?.text)
@@ -19,12 +18,10 @@ extension ConsumerMember {
             }
             return form
         }
-        var key = ConsumerGroupMemberMetadataKey()
-        (key.groupId, key.memberId) = (group, id)
-        return CoordinatorRecord(ConsumerGroupMemberMetadataKey.recordType, key, value)
+        return .metadata(member: id, value)
     }
 
-    mutating func replay(_ value: ConsumerGroupMemberMetadataValue) {
+    mutating func apply(_ value: ConsumerGroupMemberMetadataValue) {
         (instanceID, rackID, clientID, host) = (value.instanceId, value.rackId, value.clientId, value.clientHost)
         (topics, pattern) = (value.subscribedTopicNames.map(\.exact), value.subscribedTopicRegex?.exact)
         (rebalanceTimeoutMs, assignor) = (value.rebalanceTimeoutMs, value.serverAssignor)
@@ -39,14 +36,15 @@ extension ConsumerMember {
         }
     }
 
-    func assignmentRecord(_ group: String) -> CoordinatorRecord {
+    var assignmentRecord: ConsumerRecord {
         var value = ConsumerGroupCurrentMemberAssignmentValue()
         (value.memberEpoch, value.previousMemberEpoch, value.state) = (epoch, previousEpoch, state.rawValue)
         (value.assignedPartitions, value.partitionsPendingRevocation) = (Self.stored(assigned), Self.stored(revoking))
-        return CoordinatorRecord(ConsumerGroupCurrentMemberAssignmentKey.recordType, Self.assignmentKey(group, id), value)
+        return .current(member: id, value)
     }
 
-    mutating func replay(_ value: ConsumerGroupCurrentMemberAssignmentValue, state: State) {
+    mutating func apply(_ value: ConsumerGroupCurrentMemberAssignmentValue) {
+        guard let state = State(rawValue: value.state) else { invariantFailed("decoding checks the state") }
         (epoch, previousEpoch, self.state) = (value.memberEpoch, value.previousMemberEpoch, state)
         (assigned, revoking) = (Self.held(value.assignedPartitions, epoch), Self.held(value.partitionsPendingRevocation, epoch))
     }
@@ -69,37 +67,5 @@ extension ConsumerMember {
             }
         }
         return held
-    }
-
-    static func targetRecord(_ group: String, _ member: String, _ target: PartitionSet) -> CoordinatorRecord {
-        var value = ConsumerGroupTargetAssignmentMemberValue()
-        value.topicPartitions = target.sorted.map { topic, partitions in
-            var one = ConsumerGroupTargetAssignmentMemberValue.TopicPartition()
-            (one.topicId, one.partitions) = (topic, partitions)
-            return one
-        }
-        return CoordinatorRecord(ConsumerGroupTargetAssignmentMemberKey.recordType, targetKey(group, member), value)
-    }
-
-    static func tombstones(_ group: String, _ member: String) -> [CoordinatorRecord] {
-        var key = ConsumerGroupMemberMetadataKey()
-        (key.groupId, key.memberId) = (group, member)
-        return [
-            CoordinatorRecord(ConsumerGroupCurrentMemberAssignmentKey.recordType, assignmentKey(group, member), nil),
-            CoordinatorRecord(ConsumerGroupTargetAssignmentMemberKey.recordType, targetKey(group, member), nil),
-            CoordinatorRecord(ConsumerGroupMemberMetadataKey.recordType, key, nil),
-        ]
-    }
-
-    private static func assignmentKey(_ group: String, _ member: String) -> ConsumerGroupCurrentMemberAssignmentKey {
-        var key = ConsumerGroupCurrentMemberAssignmentKey()
-        (key.groupId, key.memberId) = (group, member)
-        return key
-    }
-
-    private static func targetKey(_ group: String, _ member: String) -> ConsumerGroupTargetAssignmentMemberKey {
-        var key = ConsumerGroupTargetAssignmentMemberKey()
-        (key.groupId, key.memberId) = (group, member)
-        return key
     }
 }

@@ -2,7 +2,7 @@ import Messages
 import Vocabulary
 
 /// A consumer in a group that the broker assigns (KIP-848).
-struct ConsumerMember: Equatable, Sendable {
+struct ConsumerMember: GroupMember, Equatable, Sendable {
     /// How far it is on its way to what is meant for it. Kafka's numbers.
     enum State: Int8 {
         case stable = 0
@@ -58,18 +58,21 @@ struct ConsumerMember: Equatable, Sendable {
         (assigned, revoking, state) = (old.assigned, old.revoking, old.state)
     }
 
-    func saysTheSame(as other: ConsumerMember) -> Bool {
+    func hasSameMetadata(as other: ConsumerMember) -> Bool {
         instanceID?.exact == other.instanceID?.exact && rackID?.exact == other.rackID?.exact && clientID.exact == other.clientID.exact
             && host == other.host && topics == other.topics
             && pattern == other.pattern && rebalanceTimeoutMs == other.rebalanceTimeoutMs && assignor?.exact == other.assignor?.exact && classic == other.classic
     }
 
-    var metadataBytes: Int {
+    var name: String { "member \(instanceID.map { "\($0) (\(id))" } ?? id) of client \(clientID) at \(host.drop { $0 == "/" })" }
+    var revocationTimeoutMs: Int32? { state == .unrevoked ? rebalanceTimeoutMs : nil }
+
+    var byteCount: Int {
         topics.reduce(0) { $0 + $1.text.utf8.count + 16 } + [id, instanceID, rackID, pattern?.text].reduce(0) { $0 + ($1?.utf8.count ?? 0) }
             + (classic?.protocols.reduce(0) { $0 + $1.metadata.count + $1.name.utf8.count } ?? 0)
     }
 
-    func isWhere(_ other: ConsumerMember) -> Bool {
+    func hasSameAssignment(as other: ConsumerMember) -> Bool {
         epoch == other.epoch && previousEpoch == other.previousEpoch && state == other.state && assigned == other.assigned && revoking == other.revoking
     }
 }

@@ -58,26 +58,18 @@ extension Group {
     }
 }
 
-extension GroupRefusal {
+/// The error for a request about a group, with Kafka's message.
+struct GroupRefusal: Error {
+    let code: ErrorCode
+    let message: String?
+
+    init(_ code: ErrorCode, _ message: String? = nil) { (self.code, self.message) = (code, message) }
+
     static func require(_ holds: Bool, _ message: @autoclosure () -> String) throws(GroupRefusal) {
         if !holds { throw GroupRefusal(.invalidRequest, message()) }
     }
 
     static func unknownMember(_ member: String, of group: String) -> GroupRefusal {
         GroupRefusal(.unknownMemberId, "Member \(member) is not a member of group \(group).")
-    }
-
-    static func fenced(_ type: GroupType, epoch: Int32, known: Int32) -> GroupRefusal {
-        GroupRefusal(
-            .fencedMemberEpoch,
-            "The \(type.rawValue) group member has a \(epoch < known ? "smaller" : "greater") member epoch (\(epoch)) "
-                + "than the one known by the group coordinator (\(known)). "
-                + "The member must abandon all its partitions and rejoin.")
-    }
-
-    static func full(_ type: GroupType, sizeMax: Int) -> GroupRefusal {
-        GroupRefusal(
-            .groupMaxSizeReached,
-            "The \(type.rawValue) group has reached its maximum capacity of \(sizeMax) members.")
     }
 }

@@ -16,7 +16,7 @@ enum GroupTimer: Hashable {
     /// And to ask for what they were assigned.
     case synced(group: ExactText)
     /// A member of a group that the broker assigns is to let go of something, to join again, or to ask for its assignment.
-    case owing(group: ExactText, member: ExactText)
+    case rebalance(group: ExactText, member: ExactText)
     /// What regular expressions mean is to be looked up.
     case patterns(group: ExactText)
     /// Offsets and groups that are old.

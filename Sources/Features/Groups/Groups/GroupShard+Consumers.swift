@@ -59,7 +59,7 @@ extension GroupShard {
         let bytes = texts.reduce(0) { $0 + ($1?.utf8.count ?? 0) } + (request.subscribedTopicNames ?? []).reduce(0) { $0 + $1.utf8.count + 16 }
         // Who leaves, or says nothing new, is let through.
         if epoch >= 0, request.subscribedTopicNames != nil || request.subscribedTopicRegex != nil || epoch == 0 {
-            let counted = consumerGroup(request.groupId)?.members[request.memberId]?.metadataBytes ?? 0
+            let counted = consumerGroup(request.groupId)?.members[request.memberId]?.byteCount ?? 0
             guard bytes <= GroupDesk.memberBytesMax else {
                 throw GroupRefusal(.groupMaxSizeReached, "The member's metadata exceeds \(GroupDesk.memberBytesMax) bytes. Subscribe to fewer topics or use a pattern.")
             }
@@ -96,10 +96,7 @@ extension GroupShard {
         } else {
             group = try existing(request.groupId)
         }
-        let sizeMax = desk.settings.consumer.sizeMax
-        if group.members[request.memberId] == nil, group.members.count >= sizeMax, request.instanceId.flatMap({ group.instances[$0] }) == nil {
-            throw .full(.consumer, sizeMax: sizeMax)
-        }
+        try group.members.checkCapacity(for: request.memberId, instance: request.instanceId, sizeMax: desk.settings.consumer.sizeMax)
         return group
     }
 
@@ -137,7 +134,7 @@ extension GroupShard {
     /// The last member of the newer protocol has left, and the others can do without the broker's assignor.
     func downgradeIfClassic(_ id: String) {
         let policy = desk.settings.consumer.migration
-        guard let group = consumerGroup(id), !group.members.isEmpty, group.members.values.allSatisfy({ $0.classic != nil }),
+        guard let group = consumerGroup(id), !group.isEmpty, group.members.values.allSatisfy({ $0.classic != nil }),
             policy == .downgrade || policy == .bidirectional, group.members.count <= desk.settings.sizeMax, group.hasCommonClassicProtocol
         else { return }
         let classic = ClassicGroup(downgrading: group, image)
@@ -151,11 +148,11 @@ extension GroupShard {
     // MARK: - Time
 
     func lookUpPatterns(of id: String) {
-        guard let group = consumerGroup(id), group.hasPatterns, !lookingUp.contains(id.exact) else { return }
-        let wanted = group.patternsToLookUp(in: image)
+        guard let group = consumerGroup(id), group.topics.hasPatterns, !lookingUp.contains(id.exact) else { return }
+        let wanted = group.topics.patternsToLookUp(in: image)
         if wanted.isEmpty { return desk.set(.patterns(group: id.exact), inMs: 1000) }
         lookingUp.insert(id.exact)
-        lookUps.append(PatternLookUp(group: id, patterns: wanted, views: group.views(of: wanted), image: image))
+        lookUps.append(PatternLookUp(group: id, patterns: wanted, views: group.topics.views(of: wanted), image: image))
     }
 
     /// To be run elsewhere, and given to `found`.
@@ -169,11 +166,11 @@ extension GroupShard {
         guard let group = consumerGroup(lookUp.group) else { return }
         if group.found(lookUp.found, visible: lookUp.visible, in: lookUp.image) {
             // Once for both.
-            _ = group.lookAtTopics(in: image, again: true)
+            _ = group.refreshTopicsHash(image, force: true)
             group.raiseEpoch(because: "the topics matching a subscription pattern changed")
         }
         // Somebody may have come with another one meanwhile.
-        desk.set(.patterns(group: lookUp.group.exact), inMs: group.hasNewPatterns ? 1 : 1000)
+        desk.set(.patterns(group: lookUp.group.exact), inMs: group.topics.hasNewPatterns ? 1 : 1000)
     }
 
     // MARK: - Describing
@@ -183,18 +180,18 @@ extension GroupShard {
         found.groupId = id
         do throws(GroupRefusal) {
             let group = try existing(id)
-            (found.groupState, found.groupEpoch, found.assignmentEpoch) = (group.state.rawValue, group.epoch, group.assignmentEpoch)
+            (found.groupState, found.groupEpoch, found.assignmentEpoch) = (group.stateName, group.epoch, group.targetEpoch)
             found.assignorName = group.assignor.rawValue
-            found.members = group.membersInOrder().map { member in
+            found.members = group.members.sorted.map { member in
                 var one = ConsumerGroupDescribeResponse.Member()
                 (one.memberId, one.instanceId, one.rackId, one.memberEpoch) = (member.id, member.instanceID, member.rackID, member.epoch)
                 (one.clientId, one.clientHost) = (member.clientID, member.host)
                 (one.subscribedTopicNames, one.subscribedTopicRegex) = (member.topics.map(\.text), member.pattern?.text ?? "")
                 // The member may still be reading what it has to give up.
                 var held = member.assigned.set
-                member.revoking.forEach { topic, partition, _ in held.insert(topic, partition) }
+                member.revoking.visit { topic, partition, _ in held.insert(topic, partition) }
                 one.assignment = described(held)
-                one.targetAssignment = described(group.targets[member.id] ?? PartitionSet())
+                one.targetAssignment = described(group.target(of: member))
                 one.memberType = member.classic == nil ? 1 : 0
                 return one
             }

@@ -73,38 +73,30 @@ package final class GroupShard: CoordinatorMachine {
     // MARK: - What earlier coordinators wrote
 
     package func replay(_ record: CoordinatorRecord) throws(WireError) {
-        if try shares.replay(record) { return }
-        if try streams.replay(record) { return }
-        switch try GroupEvent(record) {
-        case .offset(let key, let value):
+        var at = 0
+        let type = try readInt16(record.key.span.bytes, &at, "type")
+        switch type {
+        case 0, OffsetCommitKey.recordType:
+            let key = try record.decodedKey(as: OffsetCommitKey.self)
+            let value: OffsetCommitValue? = try record.decodedValue()
             let place = OffsetPlace(group: key.group, topic: TopicName.repaired(key.topic), partition: key.partition)
             if let value { store(CommittedOffset(value), at: place, by: record.producer) } else { offsets.forget(place) }
-        case .classicGroup(let id, let value):
+        case GroupMetadataKey.recordType:
+            let id = try record.decodedKey(as: GroupMetadataKey.self).group
+            let value: GroupMetadataValue? = try record.decodedValue()
             if let value { table.insert(ClassicGroup(id, value, desk)) } else { table.replayTombstone(of: id, .classic) }
-        case .consumerGroup(let id, let value):
-            guard let value else { return table.replayTombstone(of: id, .consumer) }
-            consumerGroup(toReplay: id).replay(epoch: value.epoch, topicsHash: value.metadataHash)
-        case .consumerMember(let id, let member, let value):
-            guard let value else { return consumerGroup(id)?.replayRemoval(of: member) ?? () }
-            consumerGroup(toReplay: id).replay(member) { $0.replay(value) }
-        case .assignment(let id, let member, let value?):
-            guard let state = ConsumerMember.State(rawValue: value.state) else { throw WireError(.unexpectedValue(Int(value.state)), at: 0, "state") }
-            consumerGroup(toReplay: id).replay(member) { $0.replay(value, state: state) }
-        case .assignmentEpoch(let id, let value?):
-            consumerGroup(toReplay: id).replay(assignmentEpoch: value.assignmentEpoch)
-        case .target(let id, let member, let value):
-            (value == nil ? consumerGroup(id) : consumerGroup(toReplay: id))?.replay(target: value.map { PartitionSet($0.topicPartitions.map { ($0.topicId, $0.partitions) }) }, of: member)
-        // The member goes with its metadata.
-        case .assignment(_, _, nil), .assignmentEpoch(_, nil): break
+        default:
+            if try ConsumerGroup.replay(record, type: type, in: table) { return }
+            if try ShareGroup.replay(record, type: type, in: table) { return }
+            if try StreamsGroup.replay(record, type: type, in: table) { return }
+            throw WireError(.unexpectedValue(Int(type)), at: 0, "type")
         }
     }
 
-    private func consumerGroup(toReplay id: String) -> ConsumerGroup { table.make(id, as: ConsumerGroup.self) }
-
     /// Looks up what their members' patterns mean, so that nothing has changed for them.
     package func prepare() -> Bool {
-        let open = preparing ?? table.sorted.compactMap { $0 as? ConsumerGroup }.filter(\.hasPatterns).map {
-            PatternLookUp(group: $0.id, patterns: $0.patternsToLookUp(in: image), views: [], image: image)
+        let open = preparing ?? table.sorted.compactMap { $0 as? ConsumerGroup }.filter(\.topics.hasPatterns).map {
+            PatternLookUp(group: $0.id, patterns: $0.topics.patternsToLookUp(in: image), views: [], image: image)
         }
         preparing = open
         guard var lookUp = open.last else { return false }
@@ -138,7 +130,7 @@ package final class GroupShard: CoordinatorMachine {
             case .session(let group, let member):
                 table[group.text]?.sessionEnded(member.text)
                 downgradeIfClassic(group.text)
-            case .owing(let group, let member):
+            case .rebalance(let group, let member):
                 table[group.text]?.rebalanceTimedOut(member.text)
                 downgradeIfClassic(group.text)
             case .patterns(let group): lookUpPatterns(of: group.text)
@@ -165,7 +157,7 @@ package final class GroupShard: CoordinatorMachine {
         }
         let bytes = request.protocols.reduce(request.groupInstanceId?.utf8.count ?? 0) { $0 + $1.metadata.count + $1.name.utf8.count }
         // Who is there already has what it says counted.
-        let counted = classicGroup(request.groupId)?.members[request.memberId]?.metadataBytes ?? consumerGroup(request.groupId)?.members[request.memberId]?.metadataBytes ?? 0
+        let counted = classicGroup(request.groupId)?.members[request.memberId]?.metadataBytes ?? consumerGroup(request.groupId)?.members[request.memberId]?.byteCount ?? 0
         if let refusal = bytes > GroupDesk.memberBytesMax ? .groupMaxSizeReached : desk.refusal(toAdd: bytes - counted) {
             return desk.answer(caller, JoinGroupResponse(refusing: refusal, request.memberId, caller.version))
         }

@@ -52,7 +52,7 @@ struct HeldPartitions: Equatable, Sendable {
         }
     }
 
-    func forEach(_ body: (TopicID, Int32, Int32) -> Void) {
+    func visit(_ body: (TopicID, Int32, Int32) -> Void) {
         for (topic, partitions) in epochs { for (partition, epoch) in partitions { body(topic, partition, epoch) } }
     }
 }

@@ -8,8 +8,9 @@ import Wire
 ///
 /// Every member is assigned all partitions of its topics. No partition then waits for a slow or dead member, and no
 /// member's assignment depends on another's.
-final class ShareGroup {
-    struct Member {
+final class ShareGroup: AssignedGroup {
+    struct Member: GroupMember {
+        let id: String
         var metadata: ShareGroupMemberMetadataValue = ShareGroupMemberMetadataValue()
         var epoch: Int32 = 0
         var previousEpoch: Int32 = -1
@@ -18,7 +19,12 @@ final class ShareGroup {
         /// Its last heartbeat was its first. Not stored.
         var hasJustJoined: Bool = false
 
-        /// Its share of the shard's memory limit.
+        init(id: String) { self.id = id }
+
+        var name: String { "member \(id)" }
+        var instanceID: String? { nil }
+        var revocationTimeoutMs: Int32? { nil }
+
         var byteCount: Int {
             GroupDesk.groupBytes + metadata.size(version: 0) + 16 * metadata.subscribedTopicNames.count
         }
@@ -28,120 +34,92 @@ final class ShareGroup {
         }
     }
 
+    static let type: GroupType = .share
+
     let id: String
-    /// Kafka's groups start at 1 too, so the first member gets 2.
-    private(set) var epoch: Int32 = 1
-    private(set) var members: [ExactText: Member] = [:]
-    private let desk: GroupDesk
+    let desk: GroupDesk
+    let members: Membership<Member>
     /// The assignment that last raised the epoch. Other members that get the same one share that epoch.
     private var lastAssignment: [TopicID: Int32] = [:]
 
     init(_ id: String, _ desk: GroupDesk) {
-        self.id = id
-        self.desk = desk
+        // Kafka's groups start at 1 too, so the first member gets 2.
+        (self.id, self.desk, members) = (id, desk, Membership(.share, id, desk, epoch: 1))
         desk.metadataBytes += id.utf8.count + GroupDesk.groupBytes
     }
 
-    deinit {
-        desk.metadataBytes -= members.values.reduce(id.utf8.count + GroupDesk.groupBytes) {
-            $0 + $1.byteCount
-        }
-    }
+    deinit { desk.metadataBytes -= id.utf8.count + GroupDesk.groupBytes }
 
-    func restartSessions() {
-        let timeoutMs = desk.shareSettings(of: id).sessionTimeoutMs
-        for member in members.keys.sorted() {
-            desk.set(.session(group: id.exact, member: member), inMs: timeoutMs)
-        }
-    }
+    var stateName: String { isEmpty ? "Empty" : "Stable" }
+    var isIdle: Bool { false }
 
-    func set(_ memberID: String, to member: Member?) {
-        desk.metadataBytes += (member?.byteCount ?? 0) - (members[memberID]?.byteCount ?? 0)
-        members[memberID] = member
-    }
-
-    func replay(epoch: Int32) { self.epoch = epoch }
+    func sessionTimeoutMs(of member: Member) -> Int32 { desk.shareSettings(of: id).sessionTimeoutMs }
 
     /// Stores a member's new metadata, and gives it a new epoch if its partitions have changed.
-    func update(
-        _ memberID: String, _ metadata: ShareGroupMemberMetadataValue, joins: Bool, _ image: ClusterImage
-    ) -> Member {
-        let old = members[memberID]
-        var member = old ?? Member()
-        (member.metadata, member.assignment, member.hasJustJoined) = (metadata, [:], joins)
-        for name in metadata.subscribedTopicNames {
-            if let topic = image.topic(named: name) { member.assignment[topic.id] = topic.partitionCount }
+    func admit(_ member: inout Member, joins: Bool) {
+        let old = members[member.id]
+        member.assignment = [:]
+        for name in member.metadata.subscribedTopicNames {
+            if let topic = desk.image.topic(named: name) {
+                member.assignment[topic.id] = topic.partitionCount
+            }
         }
-        if old?.metadata.encoded(version: 0) != metadata.encoded(version: 0) {
-            desk.records.append(metadataRecord(memberID, metadata))
+        if old?.metadata.encoded(version: 0) != member.metadata.encoded(version: 0) {
+            write(.metadata(member: member.id, member.metadata))
         }
         if old?.assignment != member.assignment {
             if old == nil || member.epoch >= epoch || member.assignment != lastAssignment {
                 raiseEpoch(
-                    because: old == nil
-                        ? "member \(memberID) joined" : "the topics of member \(memberID) changed"
-                )
+                    because: old == nil ? "\(member.name) joined" : "the topics of \(member.name) changed")
                 lastAssignment = member.assignment
             }
             (member.previousEpoch, member.epoch) = (member.epoch, epoch)
-            desk.records.append(assignmentRecord(memberID, member))
+            var value = ShareGroupCurrentMemberAssignmentValue()
+            (value.memberEpoch, value.previousMemberEpoch) = (member.epoch, member.previousEpoch)
+            value.assignedPartitions = member.partitions.map { .init($0) }
+            write(.current(member: member.id, value))
         }
-        set(memberID, to: member)
-        return member
-    }
-
-    func remove(_ memberID: String, because cause: String) {
-        guard members[memberID] != nil else { return }
-        set(memberID, to: nil)
-        desk.deadlines.cancel(.session(group: id.exact, member: memberID.exact))
-        desk.records += [assignmentRecord(memberID, nil), metadataRecord(memberID, nil)]
-        raiseEpoch(because: "member \(memberID) \(cause)")
-    }
-
-    private func raiseEpoch(because cause: String) {
-        epoch = epoch == .max ? 1 : epoch + 1
-        desk.note(id, epoch, cause)
-        save()
+        members.annotate(member.id) { $0.hasJustJoined = joins }
+        restartSession(of: member)
     }
 
     // MARK: - Records
 
-    func save() {
+    func apply(_ record: ShareRecord) {
+        switch record {
+        case .epoch(let value?): members.apply(epoch: value.epoch)
+        case .current(let id, let value?):
+            apply(to: id) { member in
+                (member.epoch, member.previousEpoch) = (value.memberEpoch, value.previousMemberEpoch)
+                let counts = value.assignedPartitions.map { ($0.topicId, Int32($0.partitions.count)) }
+                member.assignment = Dictionary(counts) { $1 }
+            }
+        case .metadata(let id, let value?): apply(to: id) { $0.metadata = value }
+        case .metadata(let id, nil): apply(nil, as: id)
+        case .epoch(nil), .current(_, nil): break
+        }
+    }
+
+    func epochRecord(_ epoch: Int32) -> ShareRecord {
         var value = ShareGroupMetadataValue()
         value.epoch = epoch
-        desk.records.append(groupRecord(value))
+        return .epoch(value)
     }
 
+    func save() { write(epochRecord(epoch)) }
     /// The group must be empty.
-    func forget() { desk.records.append(groupRecord(nil)) }
+    func forget() { write(.epoch(nil)) }
 
-    private func groupRecord(_ value: ShareGroupMetadataValue?) -> CoordinatorRecord {
-        var key = ShareGroupMetadataKey()
-        key.groupId = id
-        return CoordinatorRecord(ShareGroupMetadataKey.recordType, key, value)
-    }
+    // MARK: - Members neither own partitions nor commit offsets
 
-    private func metadataRecord(_ memberID: String, _ value: ShareGroupMemberMetadataValue?)
-        -> CoordinatorRecord
-    {
-        var key = ShareGroupMemberMetadataKey()
-        (key.groupId, key.memberId) = (id, memberID)
-        return CoordinatorRecord(ShareGroupMemberMetadataKey.recordType, key, value)
-    }
+    var retentionStart: Timestamp? { 0 }
 
-    private func assignmentRecord(_ memberID: String, _ member: Member?) -> CoordinatorRecord {
-        var key = ShareGroupCurrentMemberAssignmentKey()
-        (key.groupId, key.memberId) = (id, memberID)
-        let value = member.map { member in
-            var value = ShareGroupCurrentMemberAssignmentValue()
-            (value.memberEpoch, value.previousMemberEpoch) = (member.epoch, member.previousEpoch)
-            value.assignedPartitions = member.partitions.map {
-                var topic = ShareGroupCurrentMemberAssignmentValue.TopicPartitions()
-                (topic.topicId, topic.partitions) = $0
-                return topic
-            }
-            return value
-        }
-        return CoordinatorRecord(ShareGroupCurrentMemberAssignmentKey.recordType, key, value)
+    func memberChanged(from old: Member?, to new: Member?) {}
+    func reads(_ topic: String) -> Bool { false }
+    func assignedTopics(in image: ClusterImage) -> Set<ExactText> { [] }
+    func errorForOffsetFetch(by member: String, epoch: Int32, version: Int16) -> ErrorCode? { nil }
+
+    func commitCheck(for request: OffsetCommitRequest, version: Int16) -> CommitCheck {
+        { _, _, _ in .groupIdNotFound }
     }
 }

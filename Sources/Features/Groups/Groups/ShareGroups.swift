@@ -29,54 +29,6 @@ package final class ShareGroups {
     package func contains(_ id: String) -> Bool { table[id]?.type == .share }
 
     private func find(_ id: String) -> ShareGroup? { table[id, as: ShareGroup.self] }
-
-    // MARK: - Replay
-
-    /// - Returns: false if the record is of another kind of group.
-    func replay(_ record: CoordinatorRecord) throws(WireError) -> Bool {
-        let bytes = record.key.span.bytes
-        var at = 0
-        switch try readInt16(bytes, &at, "type") {
-        case ShareGroupMetadataKey.recordType:
-            let id = try ShareGroupMetadataKey(bytes, &at, version: 0).groupId
-            let value: ShareGroupMetadataValue? = try record.decodedValue()
-            if let value {
-                makeGroup(id).replay(epoch: value.epoch)
-            } else {
-                table.replayTombstone(of: id, .share)
-            }
-        case ShareGroupMemberMetadataKey.recordType:
-            let key = try ShareGroupMemberMetadataKey(bytes, &at, version: 0)
-            let value: ShareGroupMemberMetadataValue? = try record.decodedValue()
-            if let value {
-                replay(key.groupId, key.memberId) { $0.metadata = value }
-            } else {
-                find(key.groupId)?.set(key.memberId, to: nil)
-            }
-        case ShareGroupCurrentMemberAssignmentKey.recordType:
-            let key = try ShareGroupCurrentMemberAssignmentKey(bytes, &at, version: 0)
-            // The member goes with its metadata.
-            guard let value: ShareGroupCurrentMemberAssignmentValue = try record.decodedValue() else { break }
-            replay(key.groupId, key.memberId) { member in
-                (member.epoch, member.previousEpoch) = (value.memberEpoch, value.previousMemberEpoch)
-                member.assignment = [:]
-                for topic in value.assignedPartitions {
-                    member.assignment[topic.topicId] = Int32(topic.partitions.count)
-                }
-            }
-        default: return false
-        }
-        return true
-    }
-
-    /// After compaction, a member's records may come before its group's.
-    private func replay(_ id: String, _ memberID: String, _ change: (inout ShareGroup.Member) -> Void) {
-        let group = makeGroup(id)
-        var member = group.members[memberID] ?? ShareGroup.Member()
-        change(&member)
-        group.set(memberID, to: member)
-    }
-
     private func makeGroup(_ id: String) -> ShareGroup { table.make(id, as: ShareGroup.self) }
 
     // MARK: - Members
@@ -119,12 +71,10 @@ package final class ShareGroups {
     {
         let (id, epoch) = (request.groupId, request.memberEpoch)
         if epoch == 0, table[id] == nil || contains(id) { return find(id)?.members[request.memberId] }
-        guard let member = try existing(id).members[request.memberId] else {
-            throw .unknownMember(request.memberId, of: id)
-        }
-        // The previous epoch means that our last response was lost.
-        if epoch < 0 || epoch == member.epoch || epoch == member.previousEpoch { return member }
-        throw .fenced(.share, epoch: epoch, known: member.epoch)
+        let members = try existing(id).members
+        let member = try members.existing(request.memberId)
+        try members.checkEpoch(epoch, of: member)
+        return member
     }
 
     private func update(
@@ -132,31 +82,24 @@ package final class ShareGroups {
         _ response: inout ShareGroupHeartbeatResponse
     ) throws(GroupRefusal) {
         let settings = desk.shareSettings(of: request.groupId)
-        var next = known ?? ShareGroup.Member()
-        (next.metadata.clientId, next.metadata.clientHost) = (caller.clientID, caller.host)
-        if request.memberEpoch == 0 || request.rackId != nil { next.metadata.rackId = request.rackId }
+        var member = known ?? ShareGroup.Member(id: request.memberId)
+        (member.metadata.clientId, member.metadata.clientHost) = (caller.clientID, caller.host)
+        if request.memberEpoch == 0 || request.rackId != nil { member.metadata.rackId = request.rackId }
         if let names = request.subscribedTopicNames {
-            next.metadata.subscribedTopicNames = Set(names.map(\.exact)).sorted().map(\.text)
+            member.metadata.subscribedTopicNames = Set(names.map(\.exact)).sorted().map(\.text)
         }
-        try checkLimits(next, replacing: known, in: request.groupId, sizeMax: settings.sizeMax)
-        let member = makeGroup(request.groupId).update(
-            request.memberId, next.metadata, joins: request.memberEpoch == 0, desk.image)
-        desk.set(
-            .session(group: request.groupId.exact, member: request.memberId.exact),
-            inMs: settings.sessionTimeoutMs)
+        try checkLimits(member, replacing: known, in: request.groupId, sizeMax: settings.sizeMax)
+        let isSecondHeartbeat = member.hasJustJoined
+        makeGroup(request.groupId).admit(&member, joins: request.memberEpoch == 0)
         response.memberEpoch = member.epoch
         let lacksTopic = member.assignment.count < member.metadata.subscribedTopicNames.count
         response.heartbeatIntervalMs = min(
             settings.heartbeatIntervalMs, lacksTopic ? Self.waitingIntervalMs : .max)
         // Kafka assigns in the second heartbeat, so a client may look for its partitions there.
-        guard member.epoch != request.memberEpoch || request.subscribedTopicNames != nil || next.hasJustJoined
+        guard member.epoch != request.memberEpoch || request.subscribedTopicNames != nil || isSecondHeartbeat
         else { return }
         var assignment = ShareGroupHeartbeatResponse.Assignment()
-        assignment.topicPartitions = member.partitions.map {
-            var topic = ShareGroupHeartbeatResponse.TopicPartitions()
-            (topic.topicId, topic.partitions) = $0
-            return topic
-        }
+        assignment.topicPartitions = member.partitions.map { .init($0) }
         response.assignment = assignment
     }
 
@@ -165,9 +108,7 @@ package final class ShareGroups {
     )
         throws(GroupRefusal)
     {
-        if known == nil, find(id)?.members.count ?? 0 >= sizeMax {
-            throw .full(.share, sizeMax: sizeMax)
-        }
+        if known == nil { try find(id)?.members.checkCapacity(for: member.id, sizeMax: sizeMax) }
         let partitions = member.metadata.subscribedTopicNames.reduce(0) {
             $0 + Int(desk.image.topic(named: $1)?.partitionCount ?? 0)
         }
@@ -201,8 +142,7 @@ package final class ShareGroups {
                 }
                 makeGroup(id).save()
             }
-            return try existing(id).members.isEmpty
-                ? nil : (.nonEmptyGroup, "Stop the group's members first.")
+            return try existing(id).isEmpty ? nil : (.nonEmptyGroup, "Stop the group's members first.")
         } catch {
             return (error.code, error.message)
         }
@@ -210,12 +150,11 @@ package final class ShareGroups {
 
     /// Call this once the group's delivery state is deleted. A member that has joined meanwhile starts a new group.
     package func deleteIfEmpty(_ id: String) {
-        guard let group = find(id), group.members.isEmpty else { return }
+        guard let group = find(id), group.isEmpty else { return }
         table.remove(id)
         desk.forgetHistory(of: id)
     }
 
-    @_optimize(none)
     package func describe(_ id: String, _ image: ClusterImage) -> ShareGroupDescribeResponse.DescribedGroup {
         var described = ShareGroupDescribeResponse.DescribedGroup()
         described.groupId = id
@@ -223,10 +162,10 @@ package final class ShareGroups {
             let group = try table.existing(id, as: ShareGroup.self)
             (described.groupState, described.assignorName) = (group.stateName, "simple")
             (described.groupEpoch, described.assignmentEpoch) = (group.epoch, group.epoch)
-            described.members = group.members.sorted { $0.key < $1.key }.map { memberID, member in
+            described.members = group.members.sorted.map { member in
                 var entry = ShareGroupDescribeResponse.Member()
                 (entry.memberId, entry.memberEpoch, entry.rackId) = (
-                    memberID.text, member.epoch, member.metadata.rackId
+                    member.id, member.epoch, member.metadata.rackId
                 )
                 (entry.clientId, entry.clientHost) = (member.metadata.clientId, member.metadata.clientHost)
                 entry.subscribedTopicNames = member.metadata.subscribedTopicNames

@@ -140,7 +140,7 @@ struct GroupNameTests {
             var member = ConsumerMember(id: id)
             member.classic = .init(sessionTimeoutMs: 10_000, protocols: [.init()])
             member.classic?.protocols[0].name = name
-            try fixture.shard.replay(member.metadataRecord("g"))
+            try fixture.shard.replay(member.metadataRecord.encoded(group: "g"))
         }
         fixture.shard.downgradeIfClassic("g")
         #expect(fixture.shard.list().map(\.groupType) == ["consumer"])

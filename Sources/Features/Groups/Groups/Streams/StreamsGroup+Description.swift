@@ -9,7 +9,7 @@ extension StreamsGroup {
     func described(history: [Rebalance]?) -> StreamsGroupDescribeResponse.DescribedGroup {
         var group = Response.DescribedGroup()
         (group.groupId, group.groupState) = (id, stateName)
-        (group.groupEpoch, group.assignmentEpoch) = (epoch.number, targetEpoch)
+        (group.groupEpoch, group.assignmentEpoch) = (epoch, targetEpoch)
         group.members = members.sorted.map(Self.described)
         var shown = Response.Topology()
         shown.epoch = topology.epoch

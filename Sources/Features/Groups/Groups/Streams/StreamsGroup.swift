@@ -5,17 +5,15 @@ import Vocabulary
 import Wire
 
 /// The members of a Kafka Streams application, whose tasks the broker assigns (KIP-1071).
-///
-/// Epochs work as in `ConsumerGroup`. Stored state changes only in `apply`, both while loading and while running.
-final class StreamsGroup: Group {
+final class StreamsGroup: AssignedGroup {
     static let type: GroupType = .streams
 
     let id: String
-    let members: StreamsMembers
-    private let desk: GroupDesk
+    let members: Membership<StreamsMember>
+    let desk: GroupDesk
     private(set) var topology: StreamsTopology = StreamsTopology()
-    private(set) var epoch: StreamsEpoch = StreamsEpoch()
-    private(set) var targetEpoch: Int32 = 1
+    private var storedEpoch: StreamsEpoch = StreamsEpoch()
+    private let holders: TaskHolders
 
     private var cachedLayout: (layout: TaskLayout, offset: Offset)?
     private var cachedEndpoints:
@@ -25,11 +23,10 @@ final class StreamsGroup: Group {
     private var assignsNotBefore: Instant?
     /// Holds until the group is empty.
     private var shutdown: StreamsStatus?
-    private var emptySince: Timestamp
 
     init(_ id: String, _ desk: GroupDesk) {
-        (self.id, self.desk, members, emptySince) = (id, desk, StreamsMembers(desk), desk.now.timestamp)
-        departed = DepartedProcesses(desk)
+        (self.id, self.desk, members) = (id, desk, Membership(.streams, id, desk, epoch: 1))
+        (holders, departed) = (TaskHolders(members, desk), DepartedProcesses(desk))
         desk.metadataBytes += id.utf8.count + GroupDesk.groupBytes
         desk.topologyBytes += topology.byteCount
     }
@@ -51,7 +48,7 @@ final class StreamsGroup: Group {
         }
         let layout = TaskLayout(topology, image)
         cachedLayout = (layout, image.lastOffset)
-        members.topicsChanged()
+        holders.topicsChanged()
         return layout
     }
 
@@ -64,60 +61,54 @@ final class StreamsGroup: Group {
         return [problem, shutdown].compactMap { $0 }
     }
 
-    var isEmpty: Bool { members.count == 0 }
-
     var stateName: String {
         if isEmpty { return "Empty" }
         if layout.problem != nil { return "NotReady" }
-        if targetEpoch != epoch.number || epoch.topicsHash != layout.topicsHash { return "Assigning" }
-        return members.haveReached(targetEpoch) ? "Stable" : "Reconciling"
+        if targetEpoch != epoch || storedEpoch.topicsHash != layout.topicsHash { return "Assigning" }
+        let isStable = members.values.allSatisfy { $0.current.state == .stable && $0.epoch == targetEpoch }
+        return isStable ? "Stable" : "Reconciling"
     }
 
     // MARK: - Records
 
     func apply(_ record: StreamsRecord) {
-        func change(_ id: String, _ body: (inout StreamsMember) -> Void) {
-            var member = members[id] ?? StreamsMember(id: id)
-            body(&member)
-            members[id] = member
-        }
         switch record {
-        case .epoch(let value): epoch = value ?? epoch
-        case .targetEpoch(let value): targetEpoch = value ?? targetEpoch
+        case .epoch(let value?):
+            members.apply(epoch: value.number)
+            storedEpoch = value
+        case .targetEpoch(let value?): members.apply(targetEpoch: value)
         case .topology(let value):
             let new = value ?? StreamsTopology()
             desk.topologyBytes += new.byteCount - topology.byteCount
             (topology, cachedLayout, creation) = (new, nil, InternalTopicCreation())
-        case .metadata(let id, let value?): change(id) { $0.metadata = value }
-        case .target(let id, let value?): change(id) { $0.target = value }
-        case .current(let id, let value?): change(id) { $0.current = value }
-        case .metadata(let id, nil): members[id] = nil
-        case .target(let id, nil): members[id]?.target = TaskSet()
-        case .current(let id, nil): members[id]?.current = StreamsMember.Assignment()
+        case .metadata(let id, let value?): apply(to: id) { $0.metadata = value }
+        case .target(let id, let value?): apply(to: id) { $0.target = value }
+        case .current(let id, let value?): apply(to: id) { $0.current = value }
+        case .metadata(let id, nil): apply(nil, as: id)
+        case .target(let id, nil): if members[id] != nil { apply(to: id) { $0.target = TaskSet() } }
+        case .current(let id, nil): if members[id] != nil { apply(to: id) { $0.current = .init() } }
+        case .epoch(nil), .targetEpoch(nil): break
         }
     }
 
-    private func write(_ records: StreamsRecord...) {
-        for record in records {
-            desk.records.append(record.encoded(group: id))
-            apply(record)
-        }
+    func memberChanged(from old: StreamsMember?, to new: StreamsMember?) {
+        holders.memberChanged(from: old, to: new)
+    }
+
+    func epochRecord(_ epoch: Int32) -> StreamsRecord {
+        .epoch(.init(number: epoch, topicsHash: layout.topicsHash, standbyReplicas: settings.standbyReplicas))
     }
 
     func forget() { write(.targetEpoch(nil), .topology(nil), .epoch(nil)) }
 
     /// Call it before writing the change, because a crash can lose the last records of a large write.
-    private func raiseEpoch(because cause: String) {
-        write(
-            .epoch(
-                StreamsEpoch(
-                    number: epoch.number % .max + 1, topicsHash: layout.topicsHash,
-                    standbyReplicas: settings.standbyReplicas)))
-        desk.note(
-            id, epoch.number, cause + ((layout.problem?.summary ?? layout.warning).map { "; " + $0 } ?? ""))
+    private func rebalance(because cause: String) {
+        raiseEpoch(because: cause + ((layout.problem?.summary ?? layout.warning).map { "; " + $0 } ?? ""))
     }
 
     // MARK: - Membership
+
+    func sessionTimeoutMs(of member: StreamsMember) -> Int32 { settings.sessionTimeoutMs }
 
     /// Stores a member's metadata, and assigns tasks if that is due.
     /// - Parameter newTopology: only for an empty group.
@@ -128,15 +119,15 @@ final class StreamsGroup: Group {
         if let newTopology, newTopology != topology { write(.topology(newTopology)) }
         let old = members[member.id]?.metadata
         if old?.encoded(version: 0) != member.metadata.encoded(version: 0) {
-            raiseEpoch(because: "\(member.name) \(old == nil ? "joined" : "changed its metadata")")
+            rebalance(because: "\(member.name) \(old == nil ? "joined" : "changed its metadata")")
             write(.metadata(member: member.id, member.metadata))
-        } else if epoch.topicsHash != layout.topicsHash {
-            raiseEpoch(because: "the topology's topics changed")
-        } else if epoch.standbyReplicas != settings.standbyReplicas {
-            raiseEpoch(because: "the number of standby replicas changed")
+        } else if storedEpoch.topicsHash != layout.topicsHash {
+            rebalance(because: "the topology's topics changed")
+        } else if storedEpoch.standbyReplicas != settings.standbyReplicas {
+            rebalance(because: "the number of standby replicas changed")
         }
-        if targetEpoch != epoch.number, desk.now.instant >= assignsNotBefore ?? desk.now.instant { assign() }
-        restartSession(of: member.id)
+        if targetEpoch != epoch, desk.now.instant >= assignsNotBefore ?? desk.now.instant { assign() }
+        restartSession(of: member)
     }
 
     private func assign() {
@@ -145,12 +136,12 @@ final class StreamsGroup: Group {
         let tasks = TaskAssignor.assign(
             layout.subtopologies,
             to: departed.candidates(for: eligible),
-            standbyReplicas: Int(epoch.standbyReplicas))
+            standbyReplicas: Int(storedEpoch.standbyReplicas))
         for (member, target) in Array(zip(eligible, tasks)) + all.filter(isStale).map({ ($0, TaskSet()) })
         where member.target != target {
             write(.target(member: member.id, target))
         }
-        write(.targetEpoch(epoch.number))
+        write(.targetEpoch(epoch))
         // An empty assignment does not delay the first real one.
         assignsNotBefore =
             layout.problem == nil
@@ -164,18 +155,18 @@ final class StreamsGroup: Group {
     {
         guard let member = members[request.memberId] else { invariantFailed("the member was not admitted") }
         var next = member.reconciled(to: targetEpoch, owned: owned) {
-            members.isFree($0, asActive: $1, for: member)
+            holders.isFree($0, asActive: $1, for: member)
         }
         if next.epoch != member.current.epoch { next.previousEpoch = request.memberEpoch }
         if next != member.current {
             write(.current(member: member.id, next))
-            restartRebalanceTimer(of: member.id)
+            setRebalanceTimer(of: member, inMs: members[member.id]?.revocationTimeoutMs)
         }
 
         var response = StreamsGroupHeartbeatResponse()
         (response.memberId, response.memberEpoch) = (member.id, next.epoch)
         response.heartbeatIntervalMs = heartbeatIntervalMs(
-            isSettled: next.state == .stable && next.epoch == epoch.number)
+            isSettled: next.state == .stable && next.epoch == epoch)
         // A client reports its tasks after every failed request, so the last condition repairs a lost response.
         if request.memberEpoch == 0 || next.assigned != member.current.assigned
             || next.assigned != owned ?? next.assigned
@@ -192,7 +183,7 @@ final class StreamsGroup: Group {
             return response
         }
         response.status = problems.map(\.encoded)
-        if targetEpoch != epoch.number, next.assigned.isEmpty, let assignsNotBefore {
+        if targetEpoch != epoch, next.assigned.isEmpty, let assignsNotBefore {
             // Nothing changes until then, and the Java client logs a warning for each response with a status.
             let waitMs = Int32(clamping: assignsNotBefore.milliseconds(since: desk.now.instant) + 5)
             response.heartbeatIntervalMs = max(
@@ -202,11 +193,11 @@ final class StreamsGroup: Group {
                     .assignmentDelayed, "The group is waiting for more members before it assigns tasks."
                 ).encoded)
         }
-        response.endpointInformationEpoch = members.endpointsEpoch
-        if request.endpointInformationEpoch != members.endpointsEpoch {
-            if cachedEndpoints.epoch != members.endpointsEpoch {
+        response.endpointInformationEpoch = holders.endpointsEpoch
+        if request.endpointInformationEpoch != holders.endpointsEpoch {
+            if cachedEndpoints.epoch != holders.endpointsEpoch {
                 cachedEndpoints = (
-                    QueryEndpoint.directory(of: members.sorted, topology, layout), members.endpointsEpoch
+                    QueryEndpoint.directory(of: members.sorted, topology, layout), holders.endpointsEpoch
                 )
             }
             response.partitionsByUserEndpoint = cachedEndpoints.directory
@@ -227,18 +218,15 @@ final class StreamsGroup: Group {
         if shutdown != nil || isEmpty { return }
         shutdown = StreamsStatus(
             .shutdownApplication, "All instances must stop, at the request of \(member.name).")
-        desk.note(id, epoch.number, "\(member.name) requested the shutdown of the application")
+        desk.note(id, epoch, "\(member.name) requested the shutdown of the application")
     }
 
     func remove(_ memberID: String, because cause: String) {
         guard let member = members[memberID] else { return }
         departed.remember(member, layout)
-        raiseEpoch(because: "\(member.name) \(cause)")
-        write(
-            .current(member: memberID, nil), .target(member: memberID, nil), .metadata(member: memberID, nil))
-        desk.deadlines.cancel(.session(group: id.exact, member: memberID.exact))
-        restartRebalanceTimer(of: memberID)
-        if isEmpty { (emptySince, shutdown, cachedEndpoints) = (desk.now.timestamp, nil, ([], 0)) }
+        rebalance(because: "\(member.name) \(cause)")
+        erase(member)
+        if isEmpty { (shutdown, cachedEndpoints) = (nil, ([], 0)) }
     }
 
     // MARK: - Internal topics
@@ -253,32 +241,7 @@ final class StreamsGroup: Group {
         creation.end(with: response, at: desk.now.instant)
     }
 
-    // MARK: - Timers
-
-    func wake() {
-        restartSessions()
-        for member in members.sorted { restartRebalanceTimer(of: member.id) }
-    }
-
-    func restartSessions() { for member in members.sorted { restartSession(of: member.id) } }
-    func sessionEnded(_ member: String) { remove(member, because: Rebalance.sessionTimeout) }
-    func rebalanceTimedOut(_ member: String) { remove(member, because: Rebalance.rebalanceTimeout) }
-
-    private func restartSession(of member: String) {
-        desk.set(.session(group: id.exact, member: member.exact), inMs: settings.sessionTimeoutMs)
-    }
-
-    private func restartRebalanceTimer(of memberID: String) {
-        let timer = GroupTimer.owing(group: id.exact, member: memberID.exact)
-        guard let member = members[memberID], member.current.state == .revoking else {
-            return desk.deadlines.cancel(timer)
-        }
-        desk.set(timer, inMs: member.metadata.rebalanceTimeoutMs)
-    }
-
     // MARK: - Offsets
-
-    var retentionStart: Timestamp? { isEmpty ? emptySince : 0 }
 
     func reads(_ topic: String) -> Bool { !isEmpty && topology.reader(of: topic) != nil }
 
@@ -299,7 +262,7 @@ final class StreamsGroup: Group {
                 if let since = current.activeSince[task], since <= epoch, epoch <= current.epoch {
                     return nil
                 }
-                if current.activeSince[task] == nil, members.hasActiveOwner(task) { return .staleMemberEpoch }
+                if current.activeSince[task] == nil, holders.hasActiveOwner(task) { return .staleMemberEpoch }
             }
             return epoch == current.epoch ? nil : .staleMemberEpoch
         }

@@ -12,19 +12,6 @@ package final class StreamsGroups {
 
     init(_ desk: GroupDesk, _ table: GroupTable) { (self.desk, self.table) = (desk, table) }
 
-    /// - Returns: false if the record is not of a streams group.
-    func replay(_ record: CoordinatorRecord) throws(WireError) -> Bool {
-        guard let decoded = try StreamsRecord(record) else { return false }
-        if case .epoch(nil) = decoded {
-            table.replayTombstone(of: record.name, .streams)
-        } else if record.value == nil {
-            table[record.name, as: StreamsGroup.self]?.apply(decoded)
-        } else {
-            table.make(record.name, as: StreamsGroup.self).apply(decoded)
-        }
-        return true
-    }
-
     /// - Parameter mayCreate: whether the sender may create a topic.
     /// - Returns: also a request to send on the member's behalf. Pass its response to `topicCreationEnded`.
     package func heartbeat(
@@ -50,8 +37,8 @@ package final class StreamsGroups {
                 return (response, nil)
             }
             let owned = request.activeTasks.map { TaskSet($0, request.standbyTasks ?? []) }
-            guard member.accepts(epoch: request.memberEpoch, owned: owned) else {
-                throw .fenced(.streams, epoch: request.memberEpoch, known: member.current.epoch)
+            try group?.members.checkEpoch(request.memberEpoch, of: member) {
+                owned.map(member.holds) ?? false
             }
             let topology = try newTopology(in: request, for: group)
             try checkLimits(member, topology, of: request.groupId, group)
@@ -143,8 +130,8 @@ package final class StreamsGroups {
     private func checkLimits(
         _ member: StreamsMember, _ topology: StreamsTopology?, of id: String, _ group: StreamsGroup?
     ) throws(GroupRefusal) {
-        let (known, sizeMax) = (group?.members[member.id], desk.settings.streams.sizeMax)
-        if known == nil, group?.members.count ?? 0 >= sizeMax { throw .full(.streams, sizeMax: sizeMax) }
+        let known = group?.members[member.id]
+        try group?.members.checkCapacity(for: member.id, sizeMax: desk.settings.streams.sizeMax)
         try GroupRefusal.require(
             member.byteCount <= Self.memberBytesMax,
             "The member's ids and tags exceed \(Self.memberBytesMax) bytes.")

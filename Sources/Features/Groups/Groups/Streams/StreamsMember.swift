@@ -4,7 +4,7 @@ import Vocabulary
 import Wire
 
 /// One thread of a Streams application.
-struct StreamsMember {
+struct StreamsMember: GroupMember {
     /// Its progress towards its target.
     struct Assignment: Equatable {
         /// The stored values are Kafka's.
@@ -26,11 +26,17 @@ struct StreamsMember {
     var current: Assignment = Assignment()
     var target: TaskSet = TaskSet()
 
+    init(id: String) { self.id = id }
+
+    var instanceID: String? { nil }
+    var epoch: Int32 { current.epoch }
+    var previousEpoch: Int32 { current.previousEpoch }
+    var revocationTimeoutMs: Int32? { current.state == .revoking ? metadata.rebalanceTimeoutMs : nil }
+
     var name: String {
         "member \(id) of client \(metadata.clientId) at \(metadata.clientHost.drop { $0 == "/" })"
     }
 
-    /// Its share of the shard's memory limit.
     var byteCount: Int {
         GroupDesk.groupBytes + id.utf8.count + metadata.size(version: 0) + 32 * metadata.clientTags.count
     }
@@ -59,10 +65,7 @@ struct StreamsMember {
         }
     }
 
-    /// The previous epoch means that a response was lost, provided that the member runs only its own tasks.
-    func accepts(epoch: Int32, owned: TaskSet?) -> Bool {
-        if epoch == 0 || epoch == current.epoch { return true }
-        guard epoch == current.previousEpoch, let owned else { return false }
+    func holds(_ owned: TaskSet) -> Bool {
         let held = current.held
         return owned.active.isSubset(of: held.active) && owned.standby.isSubset(of: held.all)
     }

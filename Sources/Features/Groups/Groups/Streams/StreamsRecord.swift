@@ -3,8 +3,7 @@ import Messages
 import Vocabulary
 import Wire
 
-/// A record of a streams group, in Kafka's format. A nil value is a tombstone.
-enum StreamsRecord {
+enum StreamsRecord: GroupRecord {
     case epoch(StreamsEpoch?)
     case topology(StreamsTopology?)
     case targetEpoch(Int32?)
@@ -12,17 +11,13 @@ enum StreamsRecord {
     case target(member: String, TaskSet?)
     case current(member: String, StreamsMember.Assignment?)
 
-    // All the keys have one of these two layouts.
-    private typealias GroupKey = StreamsGroupMetadataKey
-    private typealias MemberKey = StreamsGroupMemberMetadataKey
+    static var epochType: Int16 { StreamsGroupMetadataKey.recordType }
 
-    /// Nil for the records of offsets and of other groups.
-    init?(_ record: CoordinatorRecord) throws(WireError) {
-        var at = 0
-        let type = try readInt16(record.key.span.bytes, &at, "type")
-        func member() throws(WireError) -> String {
-            try MemberKey(record.key.span.bytes, &at, version: 0).memberId
-        }
+    static func tombstones(of id: String) -> [Self] {
+        [.current(member: id, nil), .target(member: id, nil), .metadata(member: id, nil)]
+    }
+
+    init?(_ record: CoordinatorRecord, type: Int16) throws(WireError) {
         switch type {
         case StreamsGroupMetadataKey.recordType:
             let value: StreamsGroupMetadataValue? = try record.decodedValue()
@@ -34,49 +29,40 @@ enum StreamsRecord {
             let value: StreamsGroupTargetAssignmentMetadataValue? = try record.decodedValue()
             self = .targetEpoch(value?.assignmentEpoch)
         case StreamsGroupMemberMetadataKey.recordType:
-            self = .metadata(member: try member(), try record.decodedValue())
+            self = .metadata(member: try record.memberID(), try record.decodedValue())
         case StreamsGroupTargetAssignmentMemberKey.recordType:
             let value: StreamsGroupTargetAssignmentMemberValue? = try record.decodedValue()
-            self = .target(member: try member(), value.map { TaskSet($0.activeTasks, $0.standbyTasks) })
+            self = .target(
+                member: try record.memberID(), value.map { TaskSet($0.activeTasks, $0.standbyTasks) })
         case StreamsGroupCurrentMemberAssignmentKey.recordType:
             let value: StreamsGroupCurrentMemberAssignmentValue? = try record.decodedValue()
-            self = .current(member: try member(), value.map { StreamsMember.Assignment($0) })
+            self = .current(member: try record.memberID(), value.map { StreamsMember.Assignment($0) })
         default: return nil
         }
     }
 
-    func encoded(group: String) -> CoordinatorRecord {
-        var groupKey = GroupKey()
-        groupKey.groupId = group
-        func key(_ member: String) -> MemberKey {
-            var key = MemberKey()
-            (key.groupId, key.memberId) = (group, member)
-            return key
-        }
+    var stored: Stored {
         switch self {
-        case .epoch(let epoch):
-            return CoordinatorRecord(StreamsGroupMetadataKey.recordType, groupKey, epoch?.stored)
-        case .topology(let topology):
-            return CoordinatorRecord(StreamsGroupTopologyKey.recordType, groupKey, topology?.stored)
+        case .epoch(let epoch): return (StreamsGroupMetadataKey.recordType, nil, epoch?.stored)
+        case .topology(let topology): return (StreamsGroupTopologyKey.recordType, nil, topology?.stored)
         case .targetEpoch(let epoch):
             let value = epoch.map {
                 var value = StreamsGroupTargetAssignmentMetadataValue()
                 value.assignmentEpoch = $0
                 return value
             }
-            return CoordinatorRecord(StreamsGroupTargetAssignmentMetadataKey.recordType, groupKey, value)
+            return (StreamsGroupTargetAssignmentMetadataKey.recordType, nil, value)
         case .metadata(let member, let value):
-            return CoordinatorRecord(StreamsGroupMemberMetadataKey.recordType, key(member), value)
+            return (StreamsGroupMemberMetadataKey.recordType, member, value)
         case .target(let member, let tasks):
             let value = tasks.map {
                 var value = StreamsGroupTargetAssignmentMemberValue()
                 (value.activeTasks, value.standbyTasks) = ($0.active.lists(), $0.standby.lists())
                 return value
             }
-            return CoordinatorRecord(StreamsGroupTargetAssignmentMemberKey.recordType, key(member), value)
+            return (StreamsGroupTargetAssignmentMemberKey.recordType, member, value)
         case .current(let member, let current):
-            return CoordinatorRecord(
-                StreamsGroupCurrentMemberAssignmentKey.recordType, key(member), current?.stored)
+            return (StreamsGroupCurrentMemberAssignmentKey.recordType, member, current?.stored)
         }
     }
 }
