@@ -1,19 +1,17 @@
 /// Writes the model as Swift: a file per API and per stored record, the list of APIs, and the list of all messages.
 enum Renderer {
-    static func render(_ model: ProtocolModel) -> [GeneratedFile] {
+    static func render(_ model: ProtocolModel, allAPIs: [ApiModel]) -> [GeneratedFile] {
         var files: [GeneratedFile] = []
         for api in model.apis {
             let text = messages([(api.request, .request(api)), (api.response, .response)])
             files.append(GeneratedFile(name: "\(api.name).swift", text: text))
         }
         for record in model.records {
-            // File names are unique in a room, and `OffsetCommit` is an API too.
-            let name = record.name.hasSuffix("Record") ? record.name : record.name + "Record"
             files.append(
-                GeneratedFile(name: "\(name).swift", text: messages(record.messages.map { ($0, .record) })))
+                GeneratedFile(name: "\(record.fileStem).swift", text: messages(record.messages.map { ($0, .record) })))
         }
-        files.append(GeneratedFile(name: "ApiKey.swift", text: apiKeys(model.apis)))
-        files.append(GeneratedFile(name: "MessageCatalog.swift", text: catalog(model)))
+        files.append(GeneratedFile(name: "ApiKey.swift", text: apiKeys(allAPIs)))
+        files.append(GeneratedFile(name: "MessageCatalog.swift", text: catalog(model), module: .testSupport))
         return files
     }
 
@@ -136,7 +134,7 @@ enum Renderer {
         out.line("import Messages")
         out.line("package import Wire")
         out.line()
-        out.line("/// All messages, for tests and tools that go through every one of them.")
+        out.line("/// The compiled messages, for tests that go through every one of them.")
         out.block("package enum MessageCatalog") { out in
             out.line("package static let requests: [any RequestMessage.Type] = [")
             out.lines(model.apis.map { "    \($0.request.name).self," })
@@ -156,4 +154,9 @@ enum Renderer {
     private static func lowerCamel(_ name: String) -> String {
         name.prefix(1).lowercased() + name.dropFirst()
     }
+}
+
+extension RecordModel {
+    /// File names are unique in a module, and `OffsetCommit` is an API too.
+    var fileStem: String { name.hasSuffix("Record") ? name : name + "Record" }
 }

@@ -1,7 +1,7 @@
 import Foundation
 import SchemaGenerator
 
-// Rewrites Sources/Protocol/{Messages,UnusedMessages}/*.swift from Sources/Protocol/Messages/Schemas/*.schema. Run it from the package's folder:
+// Rewrites Sources/Protocol/{Messages,MessageTestSupport}/*.swift from Sources/Protocol/Messages/Schemas/*.schema. Run it from the package's folder:
 // swift run schemagen
 
 let messages = URL(fileURLWithPath: CommandLine.arguments.dropFirst().first ?? "Sources/Protocol/Messages")
@@ -13,14 +13,13 @@ do {
     let texts = try names.map { name in
         (name: name, text: try String(contentsOf: schemas.appendingPathComponent(name), encoding: .utf8))
     }
-    let generated = try Generator.generate(texts)
-
-    let listURL = schemas.appendingPathComponent(MessageModule.listFile)
+    let listURL = schemas.appendingPathComponent(Generator.unusedFile)
     let unusedList = files.fileExists(atPath: listURL.path) ? try String(contentsOf: listURL, encoding: .utf8) : ""
+    let generated = try Generator.generate(texts, unusedList: unusedList)
     var written = 0
     for module in MessageModule.allCases {
-        let directory = module == .used ? messages : messages.deletingLastPathComponent().appendingPathComponent(module.rawValue)
-        let selected = try module.select(from: generated, unusedList: unusedList)
+        let directory = module == .messages ? messages : messages.deletingLastPathComponent().appendingPathComponent(module.rawValue)
+        let selected = generated.filter { $0.module == module }
         try files.createDirectory(at: directory, withIntermediateDirectories: true)
         // Files of schemas that are gone go too; those written by hand stay.
         let kept = Set(selected.map(\.name))

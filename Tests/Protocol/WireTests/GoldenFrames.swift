@@ -1,6 +1,6 @@
 import Foundation
 import Messages
-import UnusedMessages
+import MessageTestSupport
 import Testing
 import Wire
 

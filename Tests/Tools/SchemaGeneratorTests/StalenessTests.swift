@@ -5,7 +5,7 @@ import Testing
 /// The committed sources are what the committed schemas make.
 struct StalenessTests {
     private static let messages = URL(fileURLWithPath: #filePath)
-        .deletingLastPathComponent().appendingPathComponent("../../Sources/Protocol/Messages").standardized
+        .deletingLastPathComponent().appendingPathComponent("../../../Sources/Protocol/Messages").absoluteURL.standardized
 
     private static func names(in folder: URL, ending: String) throws -> [String] {
         try FileManager.default.contentsOfDirectory(atPath: folder.path).filter { $0.hasSuffix(ending) }
@@ -19,8 +19,8 @@ struct StalenessTests {
             (name: name, text: try String(contentsOf: folder.appendingPathComponent(name), encoding: .utf8))
         }
         #expect(schemas.count > 100)
-        let unusedList = try String(contentsOf: folder.appendingPathComponent(MessageModule.listFile), encoding: .utf8)
-        let generated = try module.select(from: Generator.generate(schemas), unusedList: unusedList)
+        let unusedList = try String(contentsOf: folder.appendingPathComponent(Generator.unusedFile), encoding: .utf8)
+        let generated = try Generator.generate(schemas, unusedList: unusedList).filter { $0.module == module }
         #expect(!generated.isEmpty)
         let directory = Self.messages.deletingLastPathComponent().appendingPathComponent(module.rawValue)
         var stale: [String] = []
@@ -38,7 +38,7 @@ struct StalenessTests {
     }
 
     @Test func `an unknown name in the list of unused messages is an error`() {
-        let error = #expect(throws: SchemaError.self) { try MessageModule.used.select(from: [], unusedList: "# a\nVot\n") }
+        let error = #expect(throws: SchemaError.self) { try Generator.generate([], unusedList: "# a\nVot\n") }
         #expect(error?.description == "unused.txt:2: no schema generates Vot.swift")
     }
 }

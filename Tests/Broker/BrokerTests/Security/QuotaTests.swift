@@ -2,7 +2,7 @@ import Messages
 import Metadata
 import Synchronization
 import Testing
-import UnusedMessages
+import MessageTestSupport
 import Vocabulary
 import Wire
 
