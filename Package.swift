@@ -203,6 +203,7 @@ let tests: [Module] = [
     Module("Features/Transactions/TransactionsTests", uses: "Coordinators HashTreeCollections Messages Metadata Transactions Vocabulary Wire"),
     Module("Host/HostTests", uses: "Assembly Authentication BrokerRuntime CLinux CommitLog Cryptography HTTPServing Host Logging Messages Metadata Partitions Platform Ports Principals Quorum Requests Server SimulatedDisk TLS Vocabulary"),
     Module("Host/ObjectStoresTests", uses: "Cryptography HTTPClients ObjectStores Platform Ports TLS Vocabulary"),
+    Module("Host/PlatformTests", uses: "Platform Vocabulary"),
     Module("Host/TLSTests", uses: "TLS Vocabulary"),
     Module("Clients/ClientTests", uses: "Admin Authentication BenchLoad Client ClientSessions Cryptography Messages MirrorCopy Records Vocabulary Wire ZooKeeper"),
     Module("Tools/SchemaGeneratorTests", uses: "SchemaGenerator"),

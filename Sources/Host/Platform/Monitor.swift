@@ -49,6 +49,15 @@ package final class Monitor<State>: @unchecked Sendable {  // `state` is touched
         }
     }
 
+    /// Calls `body` after each wake-up, and at the latest at the time that it returned, until it returns nil.
+    func poll(_ body: (inout State) -> Instant?) {
+        pthread_mutex_lock(mutex)
+        defer { pthread_mutex_unlock(mutex) }
+        while let due = body(&state) {
+            _ = due == .distantFuture ? pthread_cond_wait(changed, mutex) : nt_wait_by(changed, mutex, due.nanoseconds)
+        }
+    }
+
     package func wakeOne() { pthread_cond_signal(changed) }
     package func wakeAll() { pthread_cond_broadcast(changed) }
 }

@@ -47,14 +47,11 @@ package final class ResolverPool: Sendable {
 
     private struct State {
         var names: [String: Name] = [:]
-        var queue: [String] = []
-        var threads = 0
         var isStopped = false
     }
 
     /// How long a caller that has a fallback should wait for the current answer.
     package static let fallbackAfterMs: Int64 = 100
-    private static let threadsMax = 64
     private static let namesMax = 4096
     private static let slowMs: Int64 = 2000
     private static let warningIntervalMs: Int64 = 60_000
@@ -63,6 +60,9 @@ package final class ResolverPool: Sendable {
     private let logger: Logger?
     private let lookUp: @Sendable (String) -> Addresses
     private let state = Mutex(State())
+    private let threads: ThreadPool<@Sendable () -> Void> = ThreadPool("resolver", threadsMax: 64, limit: .byCallers, idleMs: 0) {
+        while let job = $0.next() { job() }
+    }
 
     /// - Parameters:
     ///   - freshMs: how long an answer is reused without a lookup. Short, since `getaddrinfo` reports no TTL.
@@ -85,62 +85,38 @@ package final class ResolverPool: Sendable {
     {
         if nt_is_numeric_address(host) != 0 { return .resolved([host]) }
         let now = SystemClock.instant()
+        var startsLookup = false
         let (resolution, expired) = state.withLock { state -> (Resolution, [Waiter]) in
             if state.isStopped { return (.pending(fallback: []), []) }
             var name = state.names[host] ?? Name()
             if now < name.freshUntil { return (.resolved(name.addresses), []) }
-            if name.waiters.isEmpty { enqueue(host, in: &state) }
+            startsLookup = name.waiters.isEmpty
+            if startsLookup, state.names.count >= Self.namesMax {
+                state.names = state.names.filter { !$0.value.waiters.isEmpty }
+            }
             let expired = name.waiters.filter { $0.deadline <= now }
             name.waiters.removeAll { $0.deadline <= now }
             name.waiters.append(Waiter(deadline: deadline, done: done))
             state.names[host] = name
             return (.pending(fallback: name.addresses), expired)
         }
+        if startsLookup { threads.submit({ [self] in runLookup(of: host) }) }
         for waiter in expired { waiter.done(.failure(.timedOut)) }
         return resolution
     }
 
     /// Drops all waiters. Running lookups are not waited for.
     package func stop() {
+        threads.cancel()
         state.withLock { state in
             state.isStopped = true
-            state.queue = []
             state.names = [:]
         }
     }
 
-    private func enqueue(_ host: String, in state: inout State) {
-        if state.names.count >= Self.namesMax {
-            state.names = state.names.filter { !$0.value.waiters.isEmpty }
-        }
-        state.queue.append(host)
-        guard state.threads < Self.threadsMax else { return }
-        state.threads += 1
-        HostThread("resolver") { [self] in run() }.detach()
-    }
-
-    private func run() {
-        // The command line may start a lookup before it blocks these signals for its signalfd.
-        var signals = sigset_t()
-        sigaddset(&signals, SIGINT)
-        sigaddset(&signals, SIGTERM)
-        pthread_sigmask(SIG_BLOCK, &signals, nil)
-        while let host = nextHost() {
-            let start = SystemClock.instant()
-            complete(host, lookUp(host), startedAt: start)
-        }
-    }
-
-    private func nextHost() -> String? {
-        state.withLock { state in
-            if !state.queue.isEmpty { return state.queue.removeFirst() }
-            state.threads -= 1
-            return nil
-        }
-    }
-
-    @_optimize(none)
-    private func complete(_ host: String, _ result: Addresses, startedAt start: Instant) {
+    private func runLookup(of host: String) {
+        let start = SystemClock.instant()
+        let result = lookUp(host)
         let now = SystemClock.instant()
         let milliseconds = (now - start) / 1_000_000
         let (waiters, warns) = state.withLock { state -> ([Waiter], Bool) in

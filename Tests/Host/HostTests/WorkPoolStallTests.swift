@@ -27,7 +27,7 @@ struct WorkPoolStallTests {
             finished.wakeAll()
         }
         let hung = (0..<2).map { _ in Step { _ = isReleased.wait { $0 ? true : nil } } }
-        for work in hung + [Step {}] { pool.run(WorkRequest(work, for: nil, loop: .control)) }
+        for work in hung + [Step {}] { pool.submit(WorkRequest(work, for: nil, loop: .control)) }
         let deadline = SystemClock.instant().adding(milliseconds: 30_000)
         #expect(finished.wait(by: deadline) { $0 > 0 ? $0 : nil } == 1)
         isReleased.withLock { $0 = true }

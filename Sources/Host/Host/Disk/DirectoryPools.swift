@@ -1,5 +1,6 @@
 import BrokerRuntime
 import Partitions
+import Platform
 import Ports
 import Vocabulary
 
@@ -28,11 +29,11 @@ struct DirectoryPools: Sendable {
         // One record or schema cannot be interrupted, so even a small machine has threads for others to pass it.
         schemas = WorkPool(name: "schemas", threadsMax: 8, done: done)
         byDisk = Dictionary(disks.map { (ObjectIdentifier($0), makePools()) }) { first, _ in first }
-        shared.maintenance.startFirstThread()
+        shared.maintenance.startThread()
         for pools in byDisk.values {
-            pools.appends.startFirstThread()
-            pools.maintenance.startFirstThread()
-            pools.pages.startFirstThread()
+            pools.appends.startThread()
+            pools.maintenance.startThread()
+            pools.pages.startThread()
         }
     }
 
@@ -40,14 +41,14 @@ struct DirectoryPools: Sendable {
 
     func run(_ request: WorkRequest) {
         switch request.place {
-        case .shared: shared.maintenance.run(request)
-        case .schemas: schemas.run(request)
-        case .maintenance(let disk): self[disk.disk].maintenance.run(request)
-        case .appends(let disk): self[disk.disk].appends.run(request)
+        case .shared: shared.maintenance.submit(request)
+        case .schemas: schemas.submit(request)
+        case .maintenance(let disk): self[disk.disk].maintenance.submit(request)
+        case .appends(let disk): self[disk.disk].appends.submit(request)
         }
     }
 
-    func move(_ request: PagePool.Request) { self[request.disk].pages.move(request) }
+    func move(_ request: PageRequest) { self[request.disk].pages.submit(request) }
 
     /// - Returns: whether all threads have ended by then.
     func stop(by deadline: Instant) -> Bool {

@@ -1,10 +1,11 @@
 import Glibc
+import Platform
 import Vocabulary
 
 /// Tells whether a thread's current step is blocked or merely long, by the CPU time that the thread uses.
 ///
 /// A busy step is replaced much later: decompressing a batch can hold 128 MiB, and each spare thread adds as much.
-struct StallDetector {
+struct StallDetector: StallWatch {
     static let windowMs: Int64 = 250
     /// A step that uses less CPU time than this in a window is stalled.
     private static let busyNanoseconds: Int64 = 25_000_000

@@ -128,7 +128,7 @@ final class LoopContext: Sendable {
             case .sync(let request): if !write(request) { sync(request) }
             case .writeBack(let range):
                 guard let disk = range.disk as? PosixDisk else { continue }
-                pools.move(.init(.write, disk: disk, file: range.file, position: range.position, count: range.count))
+                pools.move(.init(direction: .write, disk: disk, file: range.file, position: range.position, count: range.count))
             }
         }
     }

@@ -245,7 +245,7 @@ extension LoopThread {
         let mailbox = mailbox
         let key = connection.key
         context.pools.move(
-            PagePool.Request(disk: disk, file: region.file, position: region.position, count: count) {
+            PageRequest(disk: disk, file: region.file, position: region.position, count: count) {
                 mailbox.post(.warmed(key))
             })
         return .waits
