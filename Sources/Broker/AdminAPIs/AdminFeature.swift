@@ -1,5 +1,5 @@
-import BrokerCore
-import BrokerRuntime
+package import BrokerCore
+package import BrokerRuntime
 
 /// The APIs that change topics, configs, replicas and voters.
 package struct AdminFeature: Feature {

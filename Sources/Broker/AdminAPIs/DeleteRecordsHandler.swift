@@ -1,8 +1,8 @@
 package import BrokerRuntime
-import LogMaintenance
+package import LogMaintenance
 package import Messages
 import Partitions
-package import Replicas
+import Replicas
 package import Requests
 package import Vocabulary
 

@@ -9,17 +9,17 @@ package import Vocabulary
 /// The parts of the control loop that features build on. Each depends only on those before it.
 package final class ControlServices: LoopService {
     package let loop: ControlEnvironment
-    let topics: HostedTopics
+    package let topics: HostedTopics
     package let controller: ControllerClient
     let initialTopics: InitialTopics
     let lifecycle: BrokerLifecycle
     let health: HealthMonitor
     let leaderChanges: LeaderChanges
     let deferredLogs: DeferredLogs
-    let disks: DiskMonitor
+    package let disks: DiskMonitor
     let syncer: PartitionSyncer
     let tails: TailWriter
-    let roles: ReplicaRoles
+    package let roles: ReplicaRoles
     let provisioner: LogProvisioner
     package let mover: LogMover
     let isr: ISRProposer

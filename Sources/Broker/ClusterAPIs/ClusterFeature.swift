@@ -1,5 +1,5 @@
-import BrokerCore
-import BrokerRuntime
+package import BrokerCore
+package import BrokerRuntime
 
 /// The APIs that describe the cluster, and authentication.
 package struct ClusterFeature: Feature {

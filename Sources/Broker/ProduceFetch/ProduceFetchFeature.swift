@@ -1,3 +1,7 @@
+package import BrokerCore
+package import BrokerRuntime
+import Requests
+
 /// The APIs that write and read records.
 package struct ProduceFetchFeature: Feature {
     package static var apis: [API] {

@@ -10,7 +10,11 @@ import Vocabulary
 package struct BrokerLifecycle {
     let loop: ControlEnvironment
     let controller: ControllerClient
-    var initialTopics: InitialTopics?
+    let initialTopics: InitialTopics?
+
+    package init(loop: ControlEnvironment, controller: ControllerClient, initialTopics: InitialTopics? = nil) {
+(self.loop, self.controller, self.initialTopics) = (loop, controller, initialTopics)
+}
 
     // MARK: - Start
 

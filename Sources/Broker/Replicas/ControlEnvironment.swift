@@ -88,7 +88,7 @@ package final class ControlEnvironment {
         turn.log(level, message, fields)
     }
 
-    func after(ms: Int64, _ action: @escaping () -> Void) {
+    package func after(ms: Int64, _ action: @escaping () -> Void) {
         timers.schedule(now.adding(milliseconds: ms), action)
     }
 

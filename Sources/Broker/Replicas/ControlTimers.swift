@@ -1,5 +1,5 @@
 import BrokerRuntime
-import Vocabulary
+package import Vocabulary
 
 /// Actions that the control loop runs later.
 package final class ControlTimers: LoopService {
@@ -11,7 +11,7 @@ package final class ControlTimers: LoopService {
 
     var nextWake: Instant? { actions.next }
 
-    func schedule(_ time: Instant, _ action: @escaping () -> Void) { actions.add(action, at: time) }
+    package func schedule(_ time: Instant, _ action: @escaping () -> Void) { actions.add(action, at: time) }
 
     func advance() { while let (action, _) = actions.takeNext(at: turn.now.instant) { action() } }
 }

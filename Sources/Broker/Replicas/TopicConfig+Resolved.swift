@@ -1,7 +1,7 @@
 import CommitLog
 import HashTreeCollections
-import Metadata
-import Partitions
+package import Metadata
+package import Partitions
 import Records
 import Vocabulary
 
@@ -38,7 +38,7 @@ package final class TopicConfigs: Sendable {
     }
 
     /// - Parameter image: may be later than the one the defaults are from, as long as those have not changed.
-    func config(of topic: String, in image: ClusterImage) -> TopicConfig {
+    package func config(of topic: String, in image: ClusterImage) -> TopicConfig {
         guard let own = image.configs[.topic(topic)] else { return plain }
         let settings = defaults.overridden(by: own)
         var config = TopicConfig(settings, producerIDExpirationMs: producerIDExpirationMs)

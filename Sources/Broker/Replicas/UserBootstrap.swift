@@ -12,6 +12,8 @@ package struct UserBootstrap {
     let loop: ControlEnvironment
     let controller: ControllerClient
 
+package init(loop: ControlEnvironment, controller: ControllerClient) { (self.loop, self.controller) = (loop, controller) }
+
     /// Called after each registration, when the other loops have the image.
     package func brokerRegistered() {
         guard let bootstrap = loop.broker.startupSecurity.bootstrap else {

@@ -1,3 +1,4 @@
+package import BrokerCore
 package import BrokerRuntime
 import CommitLog
 import Journal
@@ -5,8 +6,8 @@ import Metadata
 import Partitions
 package import Ports
 import Quorum
-import Requests
 package import Replicas
+import Requests
 package import Vocabulary
 
 /// A broker's start: its log directories are opened and known, then its loops are made, each on its own thread.

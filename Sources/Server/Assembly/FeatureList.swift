@@ -1,3 +1,17 @@
+import AdminAPIs
+package import BrokerCore
+import BrokerRuntime
+import ClientAPIs
+import ClusterAPIs
+import GroupAPIs
+import LinkMonitoring
+import ProduceFetch
+import SchemaAPIs
+import SecurityAPIs
+import ShareAPIs
+import Tiering
+import TransactionAPIs
+
 extension Features {
     /// Everything that a broker does, in the order in which it starts. A feature may use the parts of those before it.
     package static let types: [any Feature.Type] = [

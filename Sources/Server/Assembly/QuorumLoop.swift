@@ -1,3 +1,4 @@
+import BrokerCore
 package import BrokerRuntime
 import CommitLog
 import HealthChecks

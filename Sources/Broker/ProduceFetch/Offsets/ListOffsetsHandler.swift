@@ -4,6 +4,7 @@ package import Messages
 import Metadata
 import Partitions
 import RemoteLog
+import RemoteReads
 package import Replication
 package import Requests
 package import Vocabulary

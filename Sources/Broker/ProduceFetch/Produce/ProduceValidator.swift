@@ -1,3 +1,7 @@
+package import BrokerRuntime
+package import Records
+package import Requests
+
 /// Checks the contents of produced records. The one in a loop's registry postpones whatever would delay the loop.
 package protocol ProduceValidator: RecordInspector {
     /// Renews the limit on the work for one connection's requests.

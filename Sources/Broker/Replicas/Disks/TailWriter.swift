@@ -1,6 +1,6 @@
 import BrokerRuntime
 import CommitLog
-import Partitions
+package import Partitions
 import Ports
 import Vocabulary
 
@@ -32,7 +32,7 @@ package final class TailWriter {
         add([entry], to: index)
     }
 
-    func writeAll() {
+    package func writeAll() {
         lastRound = loop.now
         for (index, directory) in loop.directories.enumerated() {
             add(directory.disk.tails.take(), to: index)

@@ -4,7 +4,7 @@ import HashTreeCollections
 package import Metadata
 package import Partitions
 import Ports
-import Vocabulary
+package import Vocabulary
 
 /// A replica that may lack records that it has acknowledged.
 struct UnsoundReplica: Equatable {

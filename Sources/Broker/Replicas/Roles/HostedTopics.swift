@@ -10,7 +10,7 @@ package final class HostedTopics {
 
     package init(loop: ControlEnvironment) { self.loop = loop }
 
-    subscript(id: TopicID) -> RunningTopic? { all[id] }
+    package subscript(id: TopicID) -> RunningTopic? { all[id] }
 
     /// Returns the topic, after adding it without partitions if it is new.
     func topic(_ id: TopicID, named name: String, config: TopicConfig) -> RunningTopic {

@@ -1,6 +1,6 @@
 import BrokerRuntime
-import Metadata
-import Partitions
+package import Metadata
+package import Partitions
 package import Vocabulary
 
 /// Applies the committed state and configuration to local replicas. A change that meets a write in progress is
@@ -28,7 +28,7 @@ package final class ReplicaRoles: LoopService {
     package var nextWake: Instant? { busy.nextRetry(after: loop.now) }
 
     /// - Parameter isNew: the replica does not fetch until `startFetching`.
-    func assign(_ state: PartitionState, to partition: Partition, isNew: Bool = false) {
+    package func assign(_ state: PartitionState, to partition: Partition, isNew: Bool = false) {
         loop.remoteTier?.updateRemoteLog(of: partition)
         let before = partition.leadership
         let truncation = demoted.pendingOffset(of: partition, state)
@@ -64,7 +64,7 @@ package final class ReplicaRoles: LoopService {
     }
 
     /// The elected replicas that must be restored from the bucket, since the last call.
-    func takeRestoring() -> [Partition] { exchange(&restoring, with: []) }
+    package func takeRestoring() -> [Partition] { exchange(&restoring, with: []) }
 
     func startFetching(_ partition: Partition) {
         // A log move or a re-created log may have replaced it meanwhile.

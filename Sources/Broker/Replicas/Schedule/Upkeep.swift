@@ -185,7 +185,7 @@ package final class Upkeep {
         waiting[entry.directory].chores.append((partition.key, .retention))
     }
 
-    func requestRetention(in partition: Partition) {
+    package func requestRetention(in partition: Partition) {
         guard let entry = entries[partition.key], entry.partition === partition else { return }
         waiting[entry.directory].chores.append((partition.key, .retention))
     }

@@ -1,14 +1,14 @@
-import BrokerRuntime
-import CoordinatorRuntime
-import Groups
+package import BrokerRuntime
+package import CoordinatorRuntime
+package import Groups
 import Messages
 import Metadata
-import Requests
+package import Requests
 import Vocabulary
-import Wire
+package import Wire
 
 /// One group in the response of a describe API that shows topics.
-protocol GroupDescription: Message {
+package protocol GroupDescription: Message {
     var groupId: String { get set }
     var errorCode: Int16 { get set }
     var errorMessage: String? { get set }
@@ -25,7 +25,7 @@ extension GroupDescription {
 
     /// Sends each group to its coordinator, if the sender may describe it.
     @_optimize(none)
-    static func route<Request>(
+    package static func route<Request>(
         _ request: Request, ids: WritableKeyPath<Request, [String]>,
         groups: WritableKeyPath<Request.Response, [Self]>, with router: Router
     ) -> Route<Request> {
@@ -49,7 +49,7 @@ extension GroupDescription {
 
     /// - Returns: the descriptions, and the state that must be committed before they are sent.
     @_optimize(none)
-    static func collect(
+    package static func collect(
         _ ids: [String], from groups: GroupCoordinator, for context: RequestContext, includesOperations: Bool,
         describe: (GroupShard, String) -> Self
     ) -> (groups: [Self], dependencies: [ShardState]) {

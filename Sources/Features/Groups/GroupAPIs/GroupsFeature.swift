@@ -1,3 +1,10 @@
+package import BrokerCore
+package import BrokerRuntime
+import CoordinatorRuntime
+import Coordinators
+import Requests
+package import Vocabulary
+
 /// Consumer and streams groups, and their committed offsets.
 package struct GroupsFeature: Feature {
     package static var apis: [API] {

@@ -7,26 +7,25 @@ import Metadata
 import Partitions
 import Records
 import RemoteReads
-
-import Requests
-import Vocabulary
+package import Requests
+package import Vocabulary
 
 /// Gets the offsets and record times that consumer lag is computed from. Reads the partitions that this broker
 /// leads, and sends requests to the leaders of the others. What cannot be read is missing from a result.
-final class LagReader {
-    struct Bounds {
+package final class LagReader {
+    package struct Bounds {
         let topicID: TopicID
         let start: Offset
         /// The high watermark.
         let end: Offset
     }
 
-    struct Record: Hashable, Comparable {
+    package struct Record: Hashable, Comparable {
         let partition: TopicPartition
         let topicID: TopicID
         let offset: Offset
 
-        static func < (a: Record, b: Record) -> Bool { (a.partition, a.offset) < (b.partition, b.offset) }
+        package static func < (a: Record, b: Record) -> Bool { (a.partition, a.offset) < (b.partition, b.offset) }
     }
 
     /// Collects the results of several requests, and completes after the last one.
@@ -54,7 +53,7 @@ final class LagReader {
     private lazy var remoteTimes: RemoteRecordTimes = RemoteRecordTimes(io: loop.remote)
     private let peers: PeerConnections
 
-    init(loop: LoopEnvironment, peers: PeerConnections) {
+    package init(loop: LoopEnvironment, peers: PeerConnections) {
         self.loop = loop
         self.peers = peers
     }
@@ -76,7 +75,7 @@ final class LagReader {
     // MARK: - Offsets
 
     /// - Parameter partitions: sorted.
-    func bounds(of partitions: [TopicPartition], completion: @escaping ([TopicPartition: Bounds]) -> Void) {
+    package func bounds(of partitions: [TopicPartition], completion: @escaping ([TopicPartition: Bounds]) -> Void) {
         let gathering = Gathering(completion)
         let image = loop.topology.image
         var remote: [BrokerID: [TopicPartition]] = [:]

@@ -1,6 +1,7 @@
 import BrokerRuntime
 import Partitions
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// The timestamps of lagging groups' next records in the bucket. A round of the lag monitor does not wait for

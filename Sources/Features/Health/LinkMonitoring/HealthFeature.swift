@@ -1,6 +1,7 @@
-import BrokerCore
-import BrokerRuntime
-import Vocabulary
+package import BrokerCore
+package import BrokerRuntime
+import Requests
+package import Vocabulary
 
 /// Detects broken links between brokers, stalled loops and stale metadata.
 package struct HealthFeature: Feature {

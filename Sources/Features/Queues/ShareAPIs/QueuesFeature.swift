@@ -1,3 +1,10 @@
+package import BrokerCore
+package import BrokerRuntime
+import CoordinatorRuntime
+import GroupAPIs
+import Requests
+import Vocabulary
+
 /// Share groups (KIP-932), with scheduled tasks and dead letters.
 package struct QueuesFeature: Feature {
     package static var apis: [API] {

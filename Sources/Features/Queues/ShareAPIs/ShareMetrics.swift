@@ -1,5 +1,8 @@
+import BrokerRuntime
 package import Coordinators
+import Requests
 import Synchronization
+import Vocabulary
 
 /// The tasks of one share group in one topic.
 package struct QueueGauges: Equatable, Sendable {

@@ -1,5 +1,6 @@
 package import BrokerRuntime
 package import CoordinatorRuntime
+import LogMaintenance
 import Metadata
 package import Partitions
 package import Replication

@@ -4,6 +4,7 @@ import CoordinatorRuntime
 import Messages
 import Metadata
 import Partitions
+import RemoteReads
 import Replication
 import Requests
 import Shares

@@ -1,7 +1,7 @@
-package import BrokerRuntime
+import BrokerRuntime
 import Partitions
-package import Replication
-package import Requests
+import Replication
+import Requests
 import Vocabulary
 
 /// For the first data loop, which keeps the broker's copy of the registry current.

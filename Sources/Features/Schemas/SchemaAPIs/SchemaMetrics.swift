@@ -1,4 +1,4 @@
-import BrokerRuntime
+package import BrokerRuntime
 import Synchronization
 package import Vocabulary
 

@@ -1,9 +1,10 @@
-import BrokerCore
-import BrokerRuntime
+package import BrokerCore
+package import BrokerRuntime
 import Partitions
 import ProduceFetch
-import Requests
-import Vocabulary
+import Replicas
+package import Requests
+package import Vocabulary
 
 /// The schema registry, and the validation of produced records.
 package struct SchemasFeature: Feature {

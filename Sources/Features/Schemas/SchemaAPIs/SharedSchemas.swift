@@ -1,4 +1,4 @@
-package import BrokerRuntime
+import BrokerRuntime
 package import Messages
 import Metadata
 import Requests

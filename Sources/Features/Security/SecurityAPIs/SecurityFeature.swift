@@ -1,3 +1,6 @@
+package import BrokerCore
+package import BrokerRuntime
+
 /// The APIs for ACLs, quotas, users and delegation tokens.
 package struct SecurityFeature: Feature {
     package static var apis: [API] {

@@ -1,8 +1,9 @@
-import BrokerCore
-import BrokerRuntime
+package import BrokerCore
+package import BrokerRuntime
 import Metadata
+import Requests
 import Telemetry
-import Vocabulary
+package import Vocabulary
 
 /// The metrics that clients push (KIP-714), and the list of clients.
 package struct TelemetryFeature: Feature {

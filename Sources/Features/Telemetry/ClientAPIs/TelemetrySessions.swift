@@ -1,8 +1,8 @@
-package import BrokerRuntime
+import BrokerRuntime
 import Metadata
 import Partitions
 package import Requests
-package import Telemetry
+import Telemetry
 import Vocabulary
 
 /// A connection's client instance. As in Kafka, it ends with the connection.

@@ -1,4 +1,8 @@
+import BrokerRuntime
+import Metadata
+import RemoteLog
 import RemoteReads
+import Replicas
 
 /// Keeps the control loop's settings, and the broker's limits, in line with the properties.
 final class RemoteConfiguration: MetadataObserver {

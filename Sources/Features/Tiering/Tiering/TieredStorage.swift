@@ -5,6 +5,7 @@ import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// The control loop's parts for tiered storage, and the periodic check that gives them work.

@@ -1,3 +1,12 @@
+package import BrokerCore
+package import BrokerRuntime
+import Partitions
+package import RemoteReads
+import Replicas
+import Replication
+import Requests
+package import Vocabulary
+
 /// Tiered storage (KIP-405) and restore points.
 package struct TieringFeature: Feature {
     package static var apis: [API] {

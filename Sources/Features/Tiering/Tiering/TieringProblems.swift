@@ -1,9 +1,11 @@
+package import BrokerCore
 import BrokerRuntime
 import Messages
 import Metadata
 import Partitions
 import Ports
-import Requests
+import RemoteReads
+package import Requests
 import Vocabulary
 
 extension TieringFeature {

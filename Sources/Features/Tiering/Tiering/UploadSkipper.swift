@@ -4,6 +4,7 @@ import Metadata
 import Partitions
 import RemoteLog
 import RemoteReads
+import Replication
 import Requests
 import Vocabulary
 

@@ -1,7 +1,10 @@
-import BrokerCore
-import BrokerRuntime
+package import BrokerCore
+package import BrokerRuntime
+import CoordinatorRuntime
 import Coordinators
-import Vocabulary
+import Replicas
+import Requests
+package import Vocabulary
 
 /// Producer ids and the transaction coordinator.
 package struct TransactionsFeature: Feature {

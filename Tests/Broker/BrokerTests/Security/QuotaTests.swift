@@ -1,8 +1,8 @@
+import MessageTestSupport
 import Messages
 import Metadata
 import Synchronization
 import Testing
-import UnusedMessages
 import Vocabulary
 import Wire
 

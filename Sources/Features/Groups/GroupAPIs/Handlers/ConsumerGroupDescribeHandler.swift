@@ -58,7 +58,7 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
 
 extension ConsumerGroupDescribeResponse.DescribedGroup: GroupDescription {
     /// The names of subscriptions count too, although Kafka checks only the assignments.
-    var topicNames: [String] {
+    package var topicNames: [String] {
         members.flatMap { member -> [String] in
             let assigned = member.assignment.topicPartitions + member.targetAssignment.topicPartitions
             return assigned.map(\.topicName) + member.subscribedTopicNames

@@ -50,7 +50,7 @@ package final class StreamsGroupDescribeHandler: APIHandler {
 }
 
 extension StreamsGroupDescribeResponse.DescribedGroup: GroupDescription {
-    var topicNames: [String] {
+    package var topicNames: [String] {
         (topology?.subtopologies ?? []).flatMap { part -> [String] in
             part.sourceTopics + part.repartitionSinkTopics
                 + (part.repartitionSourceTopics + part.stateChangelogTopics).map(\.name)

@@ -1,4 +1,5 @@
 import BrokerRuntime
+import GroupAPIs
 import Messages
 import Metadata
 import Partitions

@@ -1,5 +1,6 @@
 import BrokerRuntime
 package import CoordinatorRuntime
+package import GroupAPIs
 import Groups
 import Messages
 import Metadata

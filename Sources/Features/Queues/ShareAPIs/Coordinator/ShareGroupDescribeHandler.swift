@@ -1,5 +1,6 @@
 package import BrokerRuntime
 import CoordinatorRuntime
+package import GroupAPIs
 import Groups
 package import Messages
 package import Requests

@@ -1,6 +1,7 @@
 package import BrokerRuntime
 import CoordinatorRuntime
 import Coordinators
+package import GroupAPIs
 import Groups
 package import Messages
 package import Requests

@@ -1,6 +1,7 @@
 import BrokerRuntime
 import CommitLog
 import CoordinatorRuntime
+import LogMaintenance
 import Messages
 import Metadata
 import Partitions

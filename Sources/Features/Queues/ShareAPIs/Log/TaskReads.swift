@@ -3,6 +3,7 @@ import CommitLog
 import Partitions
 import Records
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 // Reads for share groups. They run in the work pool, because they wait for the disk and decompress. The loop looks at

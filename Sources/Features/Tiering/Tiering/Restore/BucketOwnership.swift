@@ -3,6 +3,7 @@ package import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+package import Replicas
 package import Vocabulary
 
 /// The operator's commands that change which objects the cluster regards as its own.

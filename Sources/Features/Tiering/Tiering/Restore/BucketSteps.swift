@@ -3,6 +3,7 @@ import Cryptography
 import Metadata
 import Ports
 import RemoteLog
+import RemoteReads
 import Vocabulary
 
 /// Chains the requests of one task. A step that fails calls `fail` in place of its continuation.

@@ -6,7 +6,9 @@ import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+package import Replicas
 package import Vocabulary
+import Znodes
 
 /// One run of `cluster restore`. It changes only metadata and znodes: the elected replicas fetch their own data.
 package final class ClusterRestore {

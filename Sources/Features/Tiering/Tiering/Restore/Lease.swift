@@ -3,6 +3,7 @@ import CommitLog
 import Metadata
 import Ports
 import RemoteLog
+import Replicas
 import Vocabulary
 
 /// Asks a cluster to keep the objects of one of its restore points. The object holds the time at which it expires.

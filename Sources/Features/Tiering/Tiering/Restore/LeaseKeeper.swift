@@ -3,6 +3,7 @@ import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Renews the cluster's heartbeat, and a restored cluster's leases until it owns its sources.

@@ -3,6 +3,7 @@ import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Deletes the objects that are older than the oldest restore point that stays, unless it or a leased one refers to them.

@@ -1,6 +1,7 @@
 import BrokerRuntime
 import Metadata
 import RemoteLog
+import Replicas
 import Vocabulary
 
 /// Runs the `PointExpiry` after each restore point, and when a point or a lease expires.

@@ -2,6 +2,7 @@ import BrokerRuntime
 import HashTreeCollections
 package import Metadata
 import RemoteLog
+package import Replicas
 package import Vocabulary
 
 /// Describes the restore points at a location, for one request.

@@ -3,6 +3,7 @@ import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Deletes the restore points that `PointRetention` does not keep, with their objects.

@@ -4,6 +4,7 @@ import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Finds restore points at one location, for one request.

@@ -3,6 +3,7 @@ package import CommitLog
 package import Metadata
 import Ports
 import RemoteLog
+package import Replicas
 package import Vocabulary
 
 /// Reads the records of a restore point, for `topic restore` and `cluster restore --verify`. The commands keep the

@@ -5,6 +5,8 @@ import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
+import TransactionAPIs
 import Vocabulary
 
 /// This broker's share of a restore point: see `RestoreSchedule.Phase`.

@@ -6,7 +6,9 @@ import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
+import Znodes
 
 /// Begins restore points and writes them, while this broker is the `restorePointWriter`.
 final class RestorePointWriter {

@@ -3,6 +3,7 @@ import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Follows the objects of a restored cluster's originals when the bucket is moved or copied.

@@ -6,6 +6,7 @@ import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Runs a `LogBackfill` for each replica of a topic with `remote.storage.download`, one for each log directory at a time.

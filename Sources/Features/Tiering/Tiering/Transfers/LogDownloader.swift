@@ -5,6 +5,7 @@ import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Restores the elected replicas that lack uploaded records, after a cluster restore or an unclean election, and then

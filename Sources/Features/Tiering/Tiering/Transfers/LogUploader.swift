@@ -5,6 +5,7 @@ import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Decides when the partitions that this broker leads upload, and records their manifests.

@@ -1,10 +1,12 @@
 import BrokerRuntime
 import CommitLog
+import LogMaintenance
 import Metadata
 import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Applies `retention.ms` and `retention.bytes` to tiered partitions, by moving their log start in the metadata.

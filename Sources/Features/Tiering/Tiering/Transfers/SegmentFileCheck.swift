@@ -6,6 +6,7 @@ import Partitions
 import Records
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Checks that a replica has all that the bucket has, before `topic disable-tiering` gives up the other copy.

@@ -3,6 +3,7 @@ import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Checks that `remote.storage.url` leads to the store with the cluster's marker. A mistyped URL, a lost mount

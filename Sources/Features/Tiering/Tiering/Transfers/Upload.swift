@@ -5,6 +5,7 @@ import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Writes the objects of one `UploadSource`, several at a time, and verifies each.

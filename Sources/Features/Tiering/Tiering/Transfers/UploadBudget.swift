@@ -1,6 +1,7 @@
 import BrokerRuntime
 import Partitions
 import RemoteReads
+import Replicas
 import Vocabulary
 
 /// Shares memory and `remote.log.manager.copy.max.bytes.per.second` among the uploads in progress. Backlogs get what

@@ -4,12 +4,11 @@ import HashTreeCollections
 import Metadata
 import Partitions
 import Ports
-import Replicas
 import Vocabulary
 
 /// Resolves the saved directory of a corrupt replica once a new copy has its records, and reports it to the operator
 /// if that does not happen.
-final class SavedReplicaMonitor {
+package final class SavedReplicaMonitor {
     private enum Verdict {
         case resolved
         /// The new copy has the records before that offset.
@@ -30,9 +29,9 @@ final class SavedReplicaMonitor {
     private var running: Set<String> = []
     private var failureWarning: RepeatedLine = RepeatedLine()
 
-    init(loop: ControlEnvironment) { self.loop = loop }
+    package init(loop: ControlEnvironment) { self.loop = loop }
 
-    func tick() {
+    package func tick() {
         guard loop.phase == .serving else { return }
         var names: Set<String> = []
         for disk in loop.directories.map(\.disk) where disk.standing != .offline {
