@@ -147,7 +147,7 @@ let modules: [Module] = [
     Module("Host/CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
     Module("Host/HTTPClients", optimize: .size, uses: "Platform TLS Vocabulary"),
     Module("Host/HTTPServing", uses: "CEvent Host Platform TLS Vocabulary"),
-    Module("Host/Host", uses: "Assembly BrokerRuntime CLinux Logging Metadata Partitions Platform Ports Replicas TLS Vocabulary"),
+    Module("Host/Host", uses: "Assembly BrokerCore BrokerRuntime CLinux Logging Metadata Partitions Platform Ports Replicas TLS Vocabulary"),
     Module("Host/ObjectStores", optimize: .size, uses: "CExpat CLinux Cryptography HTTPClients JSONValues Platform Ports TLS Vocabulary"),
     Module("Host/Platform", optimize: .size, uses: "Logging SystemCalls Vocabulary"),
     Module("Host/TLS", optimize: .size, uses: "CSSL SystemCalls"),
@@ -155,8 +155,8 @@ let modules: [Module] = [
     Module("Server/Assembly", optimize: .size, uses: "AdminAPIs BrokerCore BrokerRuntime ClientAPIs ClusterAPIs CommitLog GroupAPIs HealthChecks Journal LinkMonitoring Metadata Partitions Ports ProduceFetch Quorum Replicas Requests SchemaAPIs SecurityAPIs ShareAPIs Tiering TransactionAPIs Vocabulary Znodes"),
     Module("Server/CAssets", kind: .c, data: "console report openapi.json"),
     Module("Server/CSearch", kind: .c),
-    Module("Server/Server", optimize: .off, uses: "Assembly Authentication BrokerRuntime CLinux ClientAPIs CommitLog Cryptography HTTPClients HTTPServing Host JSONValues Logging Metadata MetadataLog ObjectStores Partitions Platform Ports Principals RemoteLog TLS Telemetry Vocabulary"),
-    Module("Server/WebConsole", optimize: .size, uses: "Admin Authentication BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Coordination Cryptography HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions PlacementAdmin Platform Records SchemaAPIs SchemaClient SchemaModel SchemaRegistry Schemas SecurityAdmin Server Telemetry Vocabulary Wire"),
+    Module("Server/Server", optimize: .off, uses: "Assembly Authentication BrokerCore BrokerRuntime CLinux ClientAPIs CommitLog Cryptography HTTPClients HTTPServing Host JSONValues Logging Messages Metadata MetadataLog ObjectStores Partitions Platform Ports Principals RemoteLog Replicas TLS Telemetry Vocabulary"),
+    Module("Server/WebConsole", optimize: .size, uses: "Admin Authentication BrokerCore BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Coordination Cryptography HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions PlacementAdmin Platform Records SchemaAPIs SchemaClient SchemaModel SchemaRegistry Schemas SecurityAdmin Server Telemetry Vocabulary Wire Znodes"),
 
     Module("Clients/Admin", optimize: .off, uses: "Client Messages Records Vocabulary Wire"),
     Module("Clients/BackupAdmin", optimize: .off, uses: "Admin Client Messages Metadata Records SchemaClient SchemaRegistry Schemas Vocabulary"),
@@ -176,7 +176,7 @@ let modules: [Module] = [
     Module("Tools/CSingleThread", kind: .c),
     Module("Tools/CommandSupport", optimize: .off, uses: "Admin ArgumentParser Authentication Client ClientRuntime ClientSessions Cryptography JSONValues Messages Metadata Records SecurityAdmin Server TLS Vocabulary Wire ZooKeeper"),
     Module("Tools/MirrorCopy", uses: "Admin Client Messages Records Vocabulary Wire"),
-    Module("Tools/MirrorTool", optimize: .off, uses: "Admin ArgumentParser Client ClientRuntime CommandSupport Coordinators HTTPServing Host JSONValues Messages Metadata MirrorCopy Platform Records SchemaClient SchemaRegistry Schemas SecurityAdmin Server TLS Vocabulary Wire"),
+    Module("Tools/MirrorTool", optimize: .off, uses: "Admin ArgumentParser BrokerRuntime Client ClientRuntime CommandSupport Coordinators HTTPServing Host JSONValues Messages Metadata MirrorCopy Platform Records SchemaClient SchemaRegistry Schemas SecurityAdmin Server TLS Vocabulary Wire"),
     Module("Tools/QueueTool", optimize: .cold, uses: "Admin ArgumentParser CLinux Client ClientRuntime ClientSessions CommandSupport JSONValues Messages Metadata Records Vocabulary"),
     Module("Tools/SchemaGenerator", optimize: .off),
     Module("Tools/SchemaTool", optimize: .off, uses: "ArgumentParser Client ClientRuntime CommandSupport JSONValues Records SchemaClient SchemaModel Schemas Vocabulary"),
@@ -184,7 +184,7 @@ let modules: [Module] = [
     Module("Tools/schemagen", kind: .program, optimize: .off, uses: "SchemaGenerator"),
     Module("Tools/simulate", kind: .program, optimize: .off, uses: "ArgumentParser Simulation Vocabulary CSingleThread"),
 
-    Module("Simulation", optimize: .size, uses: "Admin Assembly Authentication BackupAdmin BrokerRuntime Client ClientSessions CommitLog Coordinators Cryptography HashTreeCollections JSONValues Messages Metadata MirrorCopy MirrorTool Partitions PlacementAdmin Ports Quorum Records RemoteLog Replicas SimulatedDisk Vocabulary Wire ZooKeeper"),
+    Module("Simulation", optimize: .size, uses: "Admin Assembly Authentication BackupAdmin BrokerCore BrokerRuntime Client ClientSessions CommitLog Coordinators Cryptography HashTreeCollections JSONValues Messages Metadata MetadataLog MirrorCopy MirrorTool Partitions PlacementAdmin Ports Quorum Records RemoteLog RemoteReads Replicas ShareAPIs SimulatedDisk Tiering Vocabulary Wire ZooKeeper"),
 ]
 
 let tests: [Module] = [
@@ -200,7 +200,7 @@ let tests: [Module] = [
     Module("Cluster/ConsensusTests", data: "Transcripts", uses: "Consensus Vocabulary"),
     Module("Cluster/CoordinationTests", data: "Golden", uses: "Coordination HashTreeCollections Vocabulary"),
     Module("Cluster/MetadataTests", uses: "HashTreeCollections Metadata Vocabulary"),
-    Module("Broker/BrokerTests", uses: "AdminAPIs Assembly Authentication BrokerRuntime Client ClusterAPIs CommitLog Consensus Coordination CoordinatorRuntime Coordinators Cryptography GroupAPIs HashTreeCollections MessageTestSupport Messages Metadata Partitions Ports Principals ProduceFetch Quorum Records RemoteLog Replicas Replication Requests ShareAPIs Shares SimulatedDisk TransactionAPIs Vocabulary Wire Znodes ZooKeeper"),
+    Module("Broker/BrokerTests", uses: "AdminAPIs Assembly Authentication BrokerCore BrokerRuntime Client ClusterAPIs CommitLog Consensus Coordination CoordinatorRuntime Coordinators Cryptography GroupAPIs HashTreeCollections HealthChecks LinkMonitoring LogMaintenance MessageTestSupport Messages Metadata MetadataLog Partitions Peers Ports Principals ProduceFetch Quorum Records RemoteLog Replicas Replication Requests ShareAPIs Shares SimulatedDisk TransactionAPIs Vocabulary Wire Znodes ZooKeeper"),
     Module("Features/Groups/GroupsTests", uses: "Coordinators Groups Messages Metadata Vocabulary Wire"),
     Module("Features/Queues/SharesTests", uses: "Coordinators Messages Metadata Shares Vocabulary"),
     Module("Features/Schemas/AvroSchemasTests", uses: "AvroSchemas SchemaModel Vocabulary"),
@@ -209,7 +209,7 @@ let tests: [Module] = [
     Module("Features/Schemas/SchemaRegistryTests", uses: "JSONValues Messages SchemaRegistry Schemas Vocabulary"),
     Module("Features/Telemetry/TelemetryTests", uses: "Messages ProtobufSchemas Telemetry Vocabulary"),
     Module("Features/Transactions/TransactionsTests", uses: "Coordinators HashTreeCollections Messages Metadata Transactions Vocabulary Wire"),
-    Module("Host/HostTests", uses: "Assembly Authentication BrokerRuntime CLinux CommitLog Cryptography HTTPServing Host Logging Messages Metadata Partitions Platform Ports Principals Quorum Requests Server SimulatedDisk TLS Vocabulary"),
+    Module("Host/HostTests", uses: "Assembly Authentication BrokerCore BrokerRuntime CLinux CommitLog Cryptography HTTPServing Host Logging Messages Metadata MetadataLog Partitions Platform Ports Principals Quorum Requests Server SimulatedDisk TLS Vocabulary"),
     Module("Host/ObjectStoresTests", uses: "Cryptography HTTPClients ObjectStores Platform Ports TLS Vocabulary"),
     Module("Host/PlatformTests", uses: "Platform Vocabulary"),
     Module("Host/TLSTests", uses: "TLS Vocabulary"),

@@ -6,7 +6,7 @@ import Metadata
 import Partitions
 package import Ports
 import Quorum
-package import Replicas
+import Replicas
 import Requests
 package import Vocabulary
 

@@ -1,6 +1,6 @@
 import AdminAPIs
 package import BrokerCore
-import BrokerRuntime
+package import BrokerRuntime
 import ClientAPIs
 import ClusterAPIs
 import GroupAPIs

@@ -1,5 +1,6 @@
 import Assembly
 import Authentication
+package import BrokerCore
 package import BrokerRuntime
 import CLinux
 import Glibc
@@ -11,6 +12,7 @@ import ObjectStores
 import Partitions
 import Platform
 import Ports
+import Replicas
 import Synchronization
 import TLS
 import Vocabulary

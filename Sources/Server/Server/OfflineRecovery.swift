@@ -2,7 +2,7 @@ package import BrokerRuntime
 import Glibc
 import Host
 import Metadata
-import MetadataLog
+package import MetadataLog
 import ObjectStores
 import Platform
 import Ports

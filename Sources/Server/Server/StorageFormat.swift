@@ -2,7 +2,7 @@ import BrokerRuntime
 import CommitLog
 import Glibc
 package import Metadata
-import MetadataLog
+package import MetadataLog
 import Ports
 import Vocabulary
 

@@ -1,4 +1,5 @@
 import Assembly
+import BrokerCore
 import BrokerRuntime
 import Coordinators
 import Cryptography
@@ -6,7 +7,10 @@ import Metadata
 import Partitions
 import Ports
 import Quorum
+import RemoteReads
+import ShareAPIs
 import SimulatedDisk
+import Tiering
 import Vocabulary
 
 /// A real broker on a simulated machine: its quorum loop, its control loop and its data loops.

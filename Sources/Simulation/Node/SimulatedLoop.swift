@@ -1,7 +1,8 @@
 package import Assembly
+import BrokerCore
 package import BrokerRuntime
 package import Partitions
-package import Replicas
+import Replicas
 package import Vocabulary
 
 /// A loop of a broker as the host sees it: the host's `LoopLogic`, in the same words.

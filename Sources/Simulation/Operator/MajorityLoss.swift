@@ -1,6 +1,7 @@
 import BrokerRuntime
 import HashTreeCollections
 import Metadata
+import MetadataLog
 import Ports
 import Quorum
 import RemoteLog

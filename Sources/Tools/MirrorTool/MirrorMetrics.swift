@@ -1,4 +1,5 @@
 import Admin
+import BrokerRuntime
 import ClientRuntime
 import CommandSupport
 import HTTPServing

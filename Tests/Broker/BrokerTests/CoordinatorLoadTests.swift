@@ -1,13 +1,14 @@
 import Messages
 import Metadata
 import Testing
-import TransactionAPIs
 import Vocabulary
 
 @testable import Assembly
+@testable import BrokerCore
 @testable import BrokerRuntime
 @testable import CoordinatorRuntime
 @testable import Partitions
+@testable import TransactionAPIs
 
 extension LoopHarness {
     /// In the cluster's metadata, too, which coordinators look at.

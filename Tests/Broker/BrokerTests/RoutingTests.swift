@@ -1,9 +1,11 @@
+import BrokerCore
 import Messages
 import Testing
 import Vocabulary
 
 @testable import Assembly
 @testable import BrokerRuntime
+@testable import Requests
 
 struct RoutingTests {
     let harness = LoopHarness { $0.socketRequestMaxBytes = 1 << 20 }

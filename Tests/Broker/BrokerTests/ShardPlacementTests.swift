@@ -4,6 +4,7 @@ import Testing
 import Vocabulary
 
 @testable import Assembly
+@testable import BrokerCore
 @testable import BrokerRuntime
 @testable import CoordinatorRuntime
 @testable import GroupAPIs
@@ -34,8 +35,8 @@ struct ShardPlacementTests {
     @Test func `each loop runs a third of the shards`() {
         let expected: [[Int32]] = [[0, 3], [1, 4], [2, 5]]
         let services = harness.loops.map(\.services)
-        #expect(services.map { $0.groups.runtime.loadedShards().shards.map(\.index) } == expected)
-        #expect(services.map { $0.transactions.runtime.loadedShards().shards.map(\.index) } == expected)
+        #expect(services.map { $0.part(GroupCoordinator.self).runtime.loadedShards().shards.map(\.index) } == expected)
+        #expect(services.map { $0.part(TransactionCoordinator.self).runtime.loadedShards().shards.map(\.index) } == expected)
     }
 
     @Test(arguments: 0..<3)

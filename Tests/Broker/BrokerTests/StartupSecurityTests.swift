@@ -4,6 +4,8 @@ import Quorum
 import Testing
 import Vocabulary
 
+@testable import MetadataLog
+
 struct StartupSecurityTests {
     private static func user(_ name: String, iterations: Int32 = 4096) -> ScramUserCredential {
         ScramUserCredential(

@@ -1,3 +1,4 @@
+import BrokerCore
 import Messages
 import Metadata
 import Records
@@ -7,6 +8,7 @@ import Vocabulary
 @testable import Assembly
 @testable import BrokerRuntime
 @testable import Partitions
+@testable import TransactionAPIs
 
 /// Batches that wait for their transaction's coordinator, which is on the same broker here.
 struct TransactionalProduceTests {

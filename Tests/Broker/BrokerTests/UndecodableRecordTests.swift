@@ -11,6 +11,7 @@ import TransactionAPIs
 import Vocabulary
 
 @testable import Assembly
+@testable import BrokerCore
 @testable import BrokerRuntime
 @testable import Partitions
 
@@ -66,7 +67,7 @@ struct UndecodableRecordTests {
 
     private var loaded: [Int32] {
         let services = harness.loops[0].services
-        return services.groups.runtime.loadedShards().shards.map(\.index)
+        return services.part(GroupCoordinator.self).runtime.loadedShards().shards.map(\.index)
             + services.part(TransactionCoordinator.self).runtime.loadedShards().shards.map(\.index)
     }
 

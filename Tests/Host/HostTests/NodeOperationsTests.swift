@@ -3,6 +3,7 @@ import CLinux
 import Glibc
 import HTTPServing
 import Logging
+import MetadataLog
 import Platform
 import Quorum
 import Testing

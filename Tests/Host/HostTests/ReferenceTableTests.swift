@@ -6,9 +6,11 @@ import Requests
 import Testing
 import Vocabulary
 
+@testable import BrokerCore
 @testable import BrokerRuntime
 @testable import Host
 @testable import Partitions
+@testable import Server
 
 /// Compares the manual's API and metric tables with the code. `UPDATE_DOCS=1` rewrites them.
 struct ReferenceTableTests {

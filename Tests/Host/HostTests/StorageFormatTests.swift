@@ -8,6 +8,8 @@ import Server
 import Testing
 import Vocabulary
 
+@testable import MetadataLog
+
 struct StorageFormatTests {
     private let directory = TemporaryDirectory()
 

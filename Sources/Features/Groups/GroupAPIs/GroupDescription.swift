@@ -4,7 +4,7 @@ package import Groups
 import Messages
 import Metadata
 package import Requests
-import Vocabulary
+package import Vocabulary
 package import Wire
 
 /// One group in the response of a describe API that shows topics.
@@ -18,7 +18,7 @@ package protocol GroupDescription: Message {
 }
 
 extension GroupDescription {
-    init(of group: String, _ error: ErrorCode, message: String? = nil) {
+    package init(of group: String, _ error: ErrorCode, message: String? = nil) {
         self.init()
         (groupId, errorCode, errorMessage) = (group, error.rawValue, message)
     }

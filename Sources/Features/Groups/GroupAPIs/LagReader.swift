@@ -15,15 +15,17 @@ package import Vocabulary
 package final class LagReader {
     package struct Bounds {
         let topicID: TopicID
-        let start: Offset
+        package let start: Offset
         /// The high watermark.
-        let end: Offset
+        package let end: Offset
     }
 
     package struct Record: Hashable, Comparable {
         let partition: TopicPartition
         let topicID: TopicID
         let offset: Offset
+
+package init(partition: TopicPartition, topicID: TopicID, offset: Offset) { (self.partition, self.topicID, self.offset) = (partition, topicID, offset) }
 
         package static func < (a: Record, b: Record) -> Bool { (a.partition, a.offset) < (b.partition, b.offset) }
     }
@@ -125,7 +127,7 @@ package final class LagReader {
     // MARK: - Times
 
     /// - Parameter records: sorted.
-    func times(of records: [Record], completion: @escaping ([Record: Timestamp]) -> Void) {
+    package func times(of records: [Record], completion: @escaping ([Record: Timestamp]) -> Void) {
         let gathering = Gathering(completion)
         var reads: [(record: Record, reader: LogReader)] = []
         var remote: [BrokerID: [[Record]]] = [:]

@@ -3,7 +3,7 @@ package import BrokerRuntime
 import CoordinatorRuntime
 import GroupAPIs
 import Requests
-import Vocabulary
+package import Vocabulary
 
 /// Share groups (KIP-932), with scheduled tasks and dead letters.
 package struct QueuesFeature: Feature {

@@ -1,8 +1,9 @@
 package import Assembly
+package import BrokerCore
 package import BrokerRuntime
 import Platform
-import Synchronization
 import Replicas
+import Synchronization
 import Vocabulary
 
 extension ControlLoop: ControlLogic {}

@@ -1,3 +1,4 @@
+import BrokerCore
 import BrokerRuntime
 import CLinux
 import ClientAPIs

@@ -1,3 +1,4 @@
+package import BrokerCore
 package import BrokerRuntime
 import HTTPServing
 package import Host
@@ -31,9 +32,7 @@ private let broker: Broker
 
     init(_ features: Features, _ reactor: Reactor, _ state: NodeState, settings: BrokerSettings, logger: Logger) {
         (self.features, broker) = (features, features.broker)
-(self.reactor, self.state, httpListener) = (reactor, state, settings.httpListener) = (
-            broker, reactor, state, settings.httpListener
-        )
+(self.reactor, self.state, httpListener) = (reactor, state, settings.httpListener) 
         // The admin clients of a controller-only node are those of its controller listeners.
         let listeners = (broker.config.isControllerOnly ? settings.controllerListeners : settings.listeners)
             .map(\.name)

@@ -1,3 +1,10 @@
+import BrokerRuntime
+import Messages
+import Metadata
+import Partitions
+import Ports
+import Vocabulary
+
 /// The metrics of requests, replicas, disks and the quorum. Features add their own.
 extension MetricsPage {
     mutating func addMetrics(of broker: Broker, now: Instant) {

@@ -1,4 +1,8 @@
+import BrokerCore
+import BrokerRuntime
 import CLinux
+import Host
+import Platform
 
 /// One request for `/metrics`, with what only the host knows.
 struct Scrape {

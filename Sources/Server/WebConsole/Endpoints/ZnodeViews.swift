@@ -6,6 +6,7 @@ import JSONValues
 import Platform
 import Server
 import Vocabulary
+import Znodes
 
 /// Reads this broker's copy of the znodes as `world:anyone`: Kafka principals are not ZooKeeper identities.
 struct ZnodeViews {

@@ -1,3 +1,4 @@
+import BrokerCore
 import BrokerRuntime
 package import HTTPServing
 import JSONValues

@@ -6,7 +6,9 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import BrokerCore
 @testable import BrokerRuntime
+@testable import LogMaintenance
 @testable import Partitions
 @testable import Replicas
 

@@ -6,6 +6,7 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import BrokerCore
 @testable import BrokerRuntime
 @testable import Partitions
 @testable import Replicas

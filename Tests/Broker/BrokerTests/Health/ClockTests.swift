@@ -2,6 +2,7 @@ import BrokerRuntime
 import Testing
 import Vocabulary
 
+@testable import HealthChecks
 @testable import Quorum
 
 private let day: Int64 = 86_400_000

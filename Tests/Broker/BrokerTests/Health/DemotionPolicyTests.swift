@@ -3,6 +3,8 @@ import Partitions
 import Testing
 import Vocabulary
 
+@testable import HealthChecks
+@testable import Peers
 @testable import Quorum
 
 private final class Reviewer {

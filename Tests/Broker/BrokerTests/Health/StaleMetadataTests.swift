@@ -1,6 +1,7 @@
 import Testing
 import Vocabulary
 
+@testable import LinkMonitoring
 @testable import Quorum
 @testable import Replication
 

@@ -4,6 +4,7 @@ import Ports
 import Testing
 import Vocabulary
 
+@testable import LogMaintenance
 @testable import Replicas
 
 struct CleanerScheduleTests {

@@ -7,6 +7,7 @@ import Testing
 import Vocabulary
 
 @testable import BrokerRuntime
+@testable import LogMaintenance
 @testable import Partitions
 @testable import Replicas
 

@@ -5,6 +5,7 @@ import Vocabulary
 
 @testable import Assembly
 @testable import BrokerRuntime
+@testable import Peers
 @testable import Quorum
 
 /// Two brokers have two connections between them, and each learns at its own time when one breaks.

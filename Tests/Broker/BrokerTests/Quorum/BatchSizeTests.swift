@@ -2,11 +2,13 @@ import Consensus
 import Coordination
 import Messages
 import Metadata
+import Peers
 import Testing
 import Vocabulary
 
 @testable import Assembly
 @testable import BrokerRuntime
+@testable import MetadataLog
 @testable import Quorum
 
 /// Nothing large stands in the way of heartbeats: not in the log, not on the way to the leader, and nothing at all beyond a bound.

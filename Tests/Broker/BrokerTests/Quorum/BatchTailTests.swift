@@ -2,6 +2,7 @@ import Testing
 import Vocabulary
 
 @testable import BrokerRuntime
+@testable import MetadataLog
 @testable import Quorum
 
 struct BatchTailTests {

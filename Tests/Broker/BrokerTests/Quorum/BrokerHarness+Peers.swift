@@ -4,6 +4,7 @@ import Vocabulary
 
 @testable import Assembly
 @testable import BrokerRuntime
+@testable import Peers
 @testable import Quorum
 
 /// Other brokers, played by a test.

@@ -1,9 +1,11 @@
 import Consensus
+import Peers
 import SimulatedDisk
 import Testing
 import Vocabulary
 
 @testable import BrokerRuntime
+@testable import MetadataLog
 @testable import Quorum
 
 struct ForkedMetadataTests {

@@ -1,4 +1,5 @@
 import Consensus
+import Peers
 import Testing
 import Vocabulary
 

@@ -5,6 +5,7 @@ import Testing
 import Vocabulary
 
 @testable import BrokerRuntime
+@testable import Peers
 @testable import Quorum
 
 struct PeerFrameTests {

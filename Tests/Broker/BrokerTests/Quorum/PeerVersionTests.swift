@@ -6,6 +6,8 @@ import Vocabulary
 
 @testable import Assembly
 @testable import BrokerRuntime
+@testable import MetadataLog
+@testable import Peers
 @testable import Quorum
 
 /// What a replica does with peers of other releases and other histories.

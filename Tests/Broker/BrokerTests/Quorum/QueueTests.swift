@@ -1,6 +1,7 @@
 import Testing
 import Vocabulary
 
+@testable import MetadataLog
 @testable import Quorum
 
 struct QueueTests {

@@ -1,11 +1,13 @@
 import CommitLog
 import Consensus
+import MetadataLog
 import SimulatedDisk
 import Testing
 import Vocabulary
 
 @testable import Assembly
 @testable import BrokerRuntime
+@testable import Peers
 @testable import Quorum
 
 struct QuorumDiagnosticsTests {

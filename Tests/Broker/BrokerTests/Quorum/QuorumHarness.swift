@@ -1,5 +1,7 @@
 import CommitLog
 import Consensus
+import MetadataLog
+import Peers
 import Ports
 import SimulatedDisk
 import Testing

@@ -8,6 +8,7 @@ import Testing
 import Vocabulary
 
 @testable import BrokerRuntime
+@testable import MetadataLog
 @testable import Partitions
 @testable import Quorum
 

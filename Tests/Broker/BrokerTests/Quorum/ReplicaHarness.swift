@@ -7,7 +7,9 @@ import Vocabulary
 
 @testable import Assembly
 @testable import BrokerRuntime
+@testable import MetadataLog
 @testable import Partitions
+@testable import Peers
 @testable import Quorum
 
 /// The quorum loop of broker 1 alone, a voter beside brokers 2 and 3, which the test plays.

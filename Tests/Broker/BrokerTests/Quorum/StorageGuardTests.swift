@@ -6,6 +6,7 @@ import Testing
 import Vocabulary
 
 @testable import BrokerRuntime
+@testable import MetadataLog
 @testable import Quorum
 
 struct StorageGuardTests {

@@ -6,6 +6,7 @@ import Testing
 import Vocabulary
 
 @testable import BrokerRuntime
+@testable import MetadataLog
 @testable import Quorum
 
 /// The bytes of the log's entries and of snapshots: what is none of them is an error, and never a trap.

@@ -1,5 +1,6 @@
 import Consensus
 import Messages
+import Peers
 import Testing
 import Vocabulary
 

@@ -2,6 +2,7 @@ import Consensus
 import Testing
 import Vocabulary
 
+@testable import MetadataLog
 @testable import Quorum
 
 struct TermHistoryTests {

@@ -7,6 +7,7 @@ import Vocabulary
 import Wire
 
 @testable import Assembly
+@testable import BrokerCore
 @testable import BrokerRuntime
 @testable import Partitions
 @testable import Requests
@@ -182,7 +183,7 @@ struct QuotaTests {
                 if version == api.versions.upperBound { #expect(isSet == (field != nil), "\(Request.self)") }
             }
         }
-        for api in Features.types.flatMap { $0.apis }.map(\.served) where ![0, 1, 18].contains(api.key) {
+        for api in Features.types.flatMap({ $0.apis }).map(\.served) where ![0, 1, 18].contains(api.key) {
             let request = try #require(MessageCatalog.requests.first { $0.apiKey == api.key })
             try check(request, api)
         }

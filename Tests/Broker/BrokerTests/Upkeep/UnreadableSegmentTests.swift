@@ -6,8 +6,10 @@ import Testing
 import Vocabulary
 
 @testable import Assembly
+@testable import BrokerCore
 @testable import BrokerRuntime
 @testable import CommitLog
+@testable import LogMaintenance
 @testable import Partitions
 @testable import Replicas
 

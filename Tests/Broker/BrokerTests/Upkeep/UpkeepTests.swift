@@ -8,7 +8,9 @@ import Testing
 import Vocabulary
 
 @testable import Assembly
+@testable import BrokerCore
 @testable import BrokerRuntime
+@testable import MetadataLog
 @testable import Partitions
 @testable import Quorum
 @testable import Replicas

@@ -1,4 +1,5 @@
 import Coordination
+import MetadataLog
 import Testing
 import Vocabulary
 import ZooKeeper

@@ -1,4 +1,6 @@
 import Coordination
+import MetadataLog
+import Peers
 import Testing
 import Vocabulary
 import ZooKeeper

@@ -7,7 +7,7 @@ import Metadata
 import Partitions
 package import Requests
 import Shares
-import Vocabulary
+package import Vocabulary
 
 /// The operations of the group coordinator that involve a share group's queues at the share coordinator.
 package final class ShareGroupAdmin: ShareGroupDeleter {
@@ -91,7 +91,7 @@ package final class ShareGroupAdmin: ShareGroupDeleter {
 
     /// The queues go first, so that none outlives its group.
     @_optimize(none)
-    func delete(_ group: String, completion: @escaping (ErrorCode) -> Void) {
+    package func delete(_ group: String, completion: @escaping (ErrorCode) -> Void) {
         var request = AlterShareStateRequest()
         (request.groupId, request.deletesGroup) = (group, true)
         alter(request, creates: false) { [unowned self] result in

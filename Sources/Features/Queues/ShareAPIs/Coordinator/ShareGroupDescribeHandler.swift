@@ -53,5 +53,5 @@ package final class ShareGroupDescribeHandler: APIHandler {
 }
 
 extension ShareGroupDescribeResponse.DescribedGroup: GroupDescription {
-    var topicNames: [String] { members.flatMap(\.subscribedTopicNames) }
+    package var topicNames: [String] { members.flatMap(\.subscribedTopicNames) }
 }
