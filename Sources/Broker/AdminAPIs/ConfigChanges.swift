@@ -1,10 +1,12 @@
 import BrokerRuntime
+import Configuration
 import HashTreeCollections
 import Messages
 import Metadata
 import Partitions
 import Ports
 import Requests
+import Shares
 import Telemetry
 import Upkeep
 import Vocabulary
@@ -104,8 +106,10 @@ final class ConfigChanges {
 
     /// The broker writes dead letters with its own authority, so choosing their topic needs WRITE on it.
     private func checkDeadLetterAccess(_ key: Key, _ assignments: [(name: String, value: String?)]) -> Bool {
-        let stored = loop.image.configs[ConfigResource(.group, key.name.text)]?[ShareConfig.deadLetterTopic]
-        for (name, value) in assignments where name == ShareConfig.deadLetterTopic && value != stored {
+        let stored = loop.image.configs[ConfigResource(.group, key.name.text)]?[
+            QueueProperties.deadLetterTopic.name]
+        for (name, value) in assignments where name == QueueProperties.deadLetterTopic.name && value != stored
+        {
             let topic = ConfigDefinition.trimmed(value ?? "")
             guard !topic.isEmpty, let error = permissions.denial(of: Access(.write, topic: topic)) else {
                 continue
@@ -163,27 +167,31 @@ extension ConfigChanges {
         type: Int8, name: String, _ values: [(ConfigAlteration.Operation?, name: String, value: String?)],
         isReplacement: Bool, _ errors: [Key: Int16]
     ) -> AdminChange {
-        let (catalogue, subject): (ConfigCatalogue?, String) =
-            switch ConfigResource.Kind(rawValue: type) {
-            case .topic: (ConfigCatalogue.topic, "")
-            case .group: (ConfigCatalogue.group, "")
-            case .broker: (ConfigCatalogue.broker, name.isEmpty ? "all brokers: " : "broker \(name): ")
-            case .clientMetrics: (ConfigCatalogue.clientMetrics, "client metrics \(name): ")
-            case .brokerLogger: (nil, "loggers of broker \(name): ")
-            case nil: (nil, "resource \(name) of unknown type \(type): ")
+        let kind = ConfigResource.Kind(rawValue: type)
+        let subject: String =
+            switch kind {
+            case .topic: ""
+            case .group: ""
+            case .broker: name.isEmpty ? "all brokers: " : "broker \(name): "
+            case .clientMetrics: "client metrics \(name): "
+            case .brokerLogger: "loggers of broker \(name): "
+            case nil: "resource \(name) of unknown type \(type): "
             }
-        let changes = values.map { operation, name, value in
-            if operation == .delete { return "delete \(name)" }
-            let verb = isReplacement ? "" : operation.map { "\($0) " } ?? "unknown operation "
-            if Key(type: type, name: "").isLogger, let level = value.flatMap(RootLogger.Level.init) {
-                return "\(verb)\(name)=\(level.rawValue)"
-            }
-            return verb + assignment(name, value, in: catalogue)
-        }
         return AdminChange(
             Access(.alterConfigs, configResource: type, name: name),
-            subject + (isReplacement ? "replace all with " : "") + changes.joined(separator: ", "),
-            error: errors[Key(type: type, name: name)] ?? ErrorCode.unknownServerError.rawValue)
+            error: errors[Key(type: type, name: name)] ?? ErrorCode.unknownServerError.rawValue
+        ) { catalogues in
+            let catalogue = kind.flatMap { catalogues[$0] }
+            let changes = values.map { operation, name, value in
+                if operation == .delete { return "delete \(name)" }
+                let verb = isReplacement ? "" : operation.map { "\($0) " } ?? "unknown operation "
+                if Key(type: type, name: "").isLogger, let level = value.flatMap(RootLogger.Level.init) {
+                    return "\(verb)\(name)=\(level.rawValue)"
+                }
+                return verb + assignment(name, value, in: catalogue)
+            }
+            return subject + (isReplacement ? "replace all with " : "") + changes.joined(separator: ", ")
+        }
     }
 
     static func assignment(_ name: String, _ value: String?, in catalogue: ConfigCatalogue?) -> String {

@@ -1,4 +1,6 @@
 package import BrokerRuntime
+import Configuration
+import CoreProperties
 package import Messages
 import Metadata
 package import Requests
@@ -67,7 +69,7 @@ package final class CreateTopicsHandler: APIHandler {
         if loop.image.topic(named: topic.name) != nil { return 0 }
         if !topic.assignments.isEmpty { return topic.assignments.count }
         return topic.numPartitions == -1
-            ? loop.effectiveConfigs.number("num.partitions") : Int(topic.numPartitions)
+            ? loop.effectiveConfigs[NodeProperties.numPartitions] : Int(topic.numPartitions)
     }
 
     private func response(
@@ -133,12 +135,15 @@ extension CreateTopicsHandler: AuditedHandler {
         if request.validateOnly { return [] }
         let asked = Dictionary(request.topics.map { ($0.name.exact, $0) }) { first, _ in first }
         return response.topics.uniqued(by: \.name).map { result in
-            AdminChange(
-                Access(.create, topic: result.name), describe(asked[result.name]), error: result.errorCode)
+            AdminChange(Access(.create, topic: result.name), error: result.errorCode) {
+                describe(asked[result.name], $0.topic)
+            }
         }
     }
 
-    private static func describe(_ topic: CreateTopicsRequest.CreatableTopic?) -> String {
+    private static func describe(_ topic: CreateTopicsRequest.CreatableTopic?, _ catalogue: ConfigCatalogue)
+        -> String
+    {
         var parts = ["create topic"]
         if let topic {
             let partitions = topic.assignments.isEmpty ? Int(topic.numPartitions) : topic.assignments.count
@@ -146,7 +151,7 @@ extension CreateTopicsHandler: AuditedHandler {
             if partitions != -1 { parts.append("partitions=\(partitions)") }
             if replicas != -1 { parts.append("replication.factor=\(replicas)") }
             parts += topic.configs.map {
-                ConfigChanges.assignment($0.name, $0.value, in: ConfigCatalogue.topic)
+                ConfigChanges.assignment($0.name, $0.value, in: catalogue)
             }
         }
         return parts.joined(separator: " ")

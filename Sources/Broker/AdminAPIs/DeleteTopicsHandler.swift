@@ -2,6 +2,7 @@ package import BrokerRuntime
 package import Messages
 import Metadata
 package import Requests
+import SchemaConfiguration
 package import Upkeep
 package import Vocabulary
 

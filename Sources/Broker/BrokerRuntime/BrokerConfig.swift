@@ -1,9 +1,11 @@
+package import Configuration
+import CoreProperties
 package import Metadata
 package import RemoteLog
 package import Vocabulary
 
 /// The static configuration as the loops use it: resolved, typed, checked.
-package struct BrokerConfig: Sendable {
+package struct BrokerConfig: Sendable, SettingSource {
     /// A listener as clients are told it.
     package struct Endpoint: Sendable, Equatable {
         package let listener: String
@@ -17,7 +19,7 @@ package struct BrokerConfig: Sendable {
         }
     }
 
-    package var nodeID: BrokerID = 1
+    package var nodeID: BrokerID
     package var rack: String?
     package var endpoints: [Endpoint] = []
     /// `process.roles=controller`: the node holds no partitions, and has no `endpoints`.
@@ -26,49 +28,73 @@ package struct BrokerConfig: Sendable {
     package var controllerListeners: [String] = []
     /// Every client listener requires SASL or a certificate.
     package var authenticatesAllClients = false
-    /// `controller.listener.allow.anonymous`
-    package var allowsAnonymousControllerClients = false
+    package var allowsAnonymousControllerClients: Bool
     /// The first directory is `metadata.log.dir`, and takes no partitions.
     package var hasMetadataOnlyDirectory = false
     /// How many data loops the host runs.
     package var dataLoops = 1
     /// Bytes of one request, `socket.request.max.bytes`.
-    package var socketRequestMaxBytes = 100 << 20
-    /// `fetch.max.bytes`: the most one Fetch answers.
-    package var fetchMaxBytes = 55 << 20
-    /// `max.incremental.fetch.session.cache.slots`.
-    package var fetchSessionSlots = 1000
-    package var autoCreateTopics = true
+    package var socketRequestMaxBytes: Int
+    package var fetchMaxBytes: Int
+    package var fetchSessionSlots: Int
+    package var autoCreateTopics: Bool
     /// `schema.registry.listener` is set.
     package var servesSchemas = false
     /// `KAFKA_CREATE_TOPICS`.
     package var initialTopics: [NewTopic] = []
-    /// `max.request.partition.size.limit`.
-    package var requestPartitionsMax = 2000
-    package var requestForwarding = RequestForwarding.auto
+    package var requestPartitionsMax: Int
+    package var requestForwarding: RequestForwarding
     /// `inter.broker.listener.name`; nil: any plaintext listener whose address differs between the brokers.
     package var interBrokerListener: String?
     /// Bytes free below which writes are refused, and below which producers are slowed.
-    package var diskMinFreeBytes: Int64 = 1 << 30
-    package var diskThrottleFreeBytes: Int64 = 2 << 30
-    /// `log.journal.max.bytes`: of each log directory's; 0: none is kept.
-    package var journalBytesMax: Int64 = 256 << 20
-    /// `log.tail.max.bytes`.
-    package var tailBytesMax: Int = 16 << 20
-    /// `log.tail.write.interval.ms`.
-    package var tailWriteIntervalMs: Int64 = 1000
+    package var diskMinFreeBytes: Int64
+    package var diskThrottleFreeBytes: Int64
+    package var journalBytesMax: Int64
+    package var tailBytesMax: Int
+    package var tailWriteIntervalMs: Int64
     package var remoteSizes: RemoteSizes = RemoteSizes()
     /// Nil: every request is allowed.
     package var authorizer: (any Authorizer)?
     package var security: SecuritySettings = SecuritySettings()
-    package var quotas: QuotaSettings = QuotaSettings()
-    package var quorum = QuorumSettings()
-    package var zookeeper = ZooKeeperSettings()
+    package var quotas: QuotaSettings
+    package var quorum: QuorumSettings
+    package var zookeeper: ZooKeeperSettings
     /// Every static property by name as the operator gave it, for DescribeConfigs and the topic defaults.
     package var properties: [String: String] = [:]
-    package var ignoredConfigs: IgnoredConfigs = IgnoredConfigs()
+    package var ignoredConfigs: IgnoredConfigs
+    package let catalogues: ConfigCatalogues
 
-    package init() {}
+    /// - Parameter values: must be valid.
+    package init(_ catalogues: ConfigCatalogues, _ values: some SettingSource = DefaultSettings()) {
+        rack = values[NodeProperties.brokerRack]
+        allowsAnonymousControllerClients = values[QuorumProperties.controllerListenerAllowAnonymous]
+        socketRequestMaxBytes = values[NetworkProperties.socketRequestMaxBytes]
+        fetchMaxBytes = values[NetworkProperties.fetchMaxBytes]
+        fetchSessionSlots = values[NetworkProperties.fetchSessionSlots]
+        autoCreateTopics = values[NodeProperties.autoCreateTopicsEnable]
+        requestPartitionsMax = values[NetworkProperties.maxRequestPartitionSizeLimit]
+        diskMinFreeBytes = values[LogProperties.dirMinFreeBytes]
+        diskThrottleFreeBytes = values[LogProperties.dirThrottleFreeBytes]
+        journalBytesMax = values[LogProperties.journalMaxBytes]
+        tailBytesMax = values[LogProperties.tailMaxBytes]
+        tailWriteIntervalMs = values[LogProperties.tailWriteIntervalMs]
+        nodeID = BrokerID(values[NodeProperties.nodeID])
+        requestForwarding = RequestForwarding(rawValue: values[NetworkProperties.requestForwarding])!
+        quotas = QuotaSettings(values)
+        quorum = QuorumSettings(values)
+        zookeeper = ZooKeeperSettings(values)
+        ignoredConfigs = IgnoredConfigs(catalogues)
+        self.catalogues = catalogues
+    }
+
+    /// Ignores dynamic values. `effective(in:)` has those too.
+    package func text(of definition: ConfigDefinition) -> String? {
+        effective(in: ClusterImage()).text(of: definition)
+    }
+
+    package func effective(in image: ClusterImage) -> EffectiveConfigs {
+        EffectiveConfigs(image: image, broker: nodeID, staticProperties: properties, catalogues: catalogues)
+    }
 
     /// `replica.selector.class` names Kafka's selector by racks.
     package var sendsConsumersToTheirRack: Bool {

@@ -1,4 +1,5 @@
 import BrokerRuntime
+import Configuration
 import HashTreeCollections
 import Messages
 import Metadata

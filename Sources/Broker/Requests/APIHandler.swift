@@ -1,5 +1,6 @@
 package import BrokerRuntime
 package import Messages
+package import Metadata
 package import Vocabulary
 package import Wire
 
@@ -25,7 +26,8 @@ package protocol APIHandler: AnyObject, SendableMetatype {
 
     /// Receives the response of a request that this loop executes. `AuditedHandler` implements it.
     static func auditor(
-        of request: Request, _ context: RequestContext, in turn: LoopTurn, limit: FailedChangeLimit
+        of request: Request, _ context: RequestContext, in turn: LoopTurn, limit: FailedChangeLimit,
+        catalogues: ConfigCatalogues
     ) -> (
         (EncodedResponse) -> Void
     )?

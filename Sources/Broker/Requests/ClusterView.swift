@@ -25,7 +25,7 @@ package final class ClusterView {
 
     /// Configurations in force on this broker.
     package var configs: EffectiveConfigs {
-        EffectiveConfigs(image: image, broker: config.nodeID, staticProperties: config.properties)
+        config.effective(in: image)
     }
 
     package struct Node {

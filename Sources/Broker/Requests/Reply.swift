@@ -62,7 +62,8 @@ extension APIHandler {
         _ request: Request, _ context: RequestContext, by responder: Responder, auditLimit: FailedChangeLimit
     ) {
         let reply = Self.reply(to: request, context, by: responder)
-        reply.untyped.auditor = Self.auditor(of: request, context, in: responder.turn, limit: auditLimit)
+        reply.untyped.auditor = Self.auditor(
+            of: request, context, in: responder.turn, limit: auditLimit, catalogues: responder.catalogues)
         handle(request, reply)
     }
 

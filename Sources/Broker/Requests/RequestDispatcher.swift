@@ -17,7 +17,8 @@ package final class RequestDispatcher {
     package init(loop: LoopEnvironment, connections: ClientConnections, peers: PeerConnections) {
         self.loop = loop
         self.connections = connections
-        let responder = Responder(turn: loop.turn, connections: connections)
+        let responder = Responder(
+            turn: loop.turn, catalogues: loop.broker.config.catalogues, connections: connections)
         services = EndpointServices(
             loop: loop, responder: responder, peers: peers, coordinatorWaits: CoordinatorWaits(loop: loop))
         local = LocalHandlers(responder: responder)

@@ -1,15 +1,19 @@
 package import BrokerRuntime
+package import Metadata
 import Partitions
 import Vocabulary
 
 /// The reply path of one loop. Takes a response to its target, wherever that is.
 package final class Responder {
     let turn: LoopTurn
+    /// For the audit lines of config changes.
+    let catalogues: ConfigCatalogues
     private let connections: ClientConnections?
 
     /// - Parameter connections: nil on the control and quorum loops.
-    package init(turn: LoopTurn, connections: ClientConnections? = nil) {
+    package init(turn: LoopTurn, catalogues: ConfigCatalogues, connections: ClientConnections? = nil) {
         self.turn = turn
+        self.catalogues = catalogues
         self.connections = connections
     }
 

@@ -1,3 +1,4 @@
+import Configuration
 package import HashTreeCollections
 package import Metadata
 
@@ -13,7 +14,7 @@ package struct TopicConfigAnswers<Answer> {
 
     package init(_ configs: EffectiveConfigs, _ answer: @escaping (ResolvedConfig) -> Answer) {
         common = configs.topic("")  // No topic has this name, and so none has values under it.
-        unlisted = ConfigCatalogue.unlistedTopicNames.map { configs.topic("", $0) }
+        unlisted = configs.catalogues.topic.unlistedNames.map { configs.topic("", $0) }
         plain = common.map(answer)
         self.answer = answer
     }

@@ -1,4 +1,7 @@
 import BrokerRuntime
+import Configuration
+import Controller
+import CoreProperties
 import HashTreeCollections
 import Metadata
 import Vocabulary
@@ -22,29 +25,27 @@ struct AutoCreation {
             return .autoCreateTopics(names)
         }
         let local = Controller(
-            image: image, seed: 0, broker: config.nodeID, staticProperties: config.properties)
-        func number(_ name: String) -> Int {
-            config.properties[name] == nil ? -1 : local.configs.number(name)
+            image: image, seed: 0, broker: config.nodeID, staticProperties: config.properties,
+            catalogues: config.catalogues)
+        func number(_ setting: Setting<Int>) -> Int {
+            config.properties[setting.name] == nil ? -1 : local.configs[setting]
         }
         let topics = names.map { name in
             if TopicName.isInternal(name) { return local.defaults(of: name) }
             return NewTopic(
-                name: name, partitionCount: Int32(clamping: number("num.partitions")),
-                replicationFactor: Int16(clamping: number("default.replication.factor")))
+                name: name, partitionCount: Int32(clamping: number(NodeProperties.numPartitions)),
+                replicationFactor: Int16(clamping: number(NodeProperties.defaultReplicationFactor)))
         }
         return .createTopics(topics, validateOnly: false)
     }
 
     private func isConfiguredHere(_ topic: String) -> Bool {
-        let prefix = [
-            TopicName.consumerOffsets: "offsets.topic.", TopicName.transactionState: "transaction.state.log.",
-            TopicName.shareGroupState: "share.coordinator.state.topic.",
-        ][topic]
-        let names = prefix.map { prefix in
-            ["num.partitions", "replication.factor", "min.isr", "segment.bytes"].map { prefix + $0 }
+        let settings = InternalTopic(named: topic).map(\.properties).map {
+            [$0.partitions, $0.replicas, $0.minISR, $0.segmentBytes].compactMap { $0 }
         }
-        return (names ?? ["num.partitions", "default.replication.factor"]).contains {
-            config.properties[$0] != nil
+        return (settings ?? [NodeProperties.numPartitions, NodeProperties.defaultReplicationFactor]).contains
+        {
+            config.properties[$0.name] != nil
         }
     }
 }

@@ -1,5 +1,7 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
+import CoreProperties
 import HashTreeCollections
 import Metadata
 import Partitions
@@ -45,7 +47,7 @@ struct BrokerLifecycle {
     }
 
     private func isCordonedByFile(_ opened: [OpenedDirectory]) -> Bool {
-        let names = ConfigDefinition.list(loop.broker.config.properties["cordoned.log.dirs"] ?? "")
+        let names = loop.broker.config[LogProperties.cordonedLogDirs]
         if names.isEmpty { return false }
         return names.contains("*")
             || opened.allSatisfy { $0.isMetadataOnly || names.contains($0.disk.disk.name) }

@@ -1,4 +1,6 @@
 package import BrokerRuntime
+import Configuration
+import CoreProperties
 package import Metadata
 import Partitions
 import RemoteLog
@@ -44,14 +46,14 @@ package final class ControlEnvironment {
         remote = RemoteIO(loop: .control, broker: broker, turn: turn, work: work, schedule: timers.schedule)
         self.directories = LogDirectories(directories)
         configs = TopicConfigs(
-            EffectiveConfigs(image: image, broker: nodeID, staticProperties: broker.config.properties))
+            broker.config.effective(in: image))
         upkeep = Upkeep(directories: directories.count, configs, now: now)
     }
 
     package var now: Instant { turn.now.instant }
 
     package var effectiveConfigs: EffectiveConfigs {
-        EffectiveConfigs(image: image, broker: nodeID, staticProperties: broker.config.properties)
+        broker.config.effective(in: image)
     }
 
     /// Applies the image's broker configuration.
@@ -59,17 +61,17 @@ package final class ControlEnvironment {
         configs = TopicConfigs(effectiveConfigs)
         upkeep.configure(configs, now: turn.now)
         let throttles = broker.throttles
-        throttles.leader.limit(to: configs.integer(ofBroker: "leader.replication.throttled.rate", else: .max))
+        throttles.leader.limit(to: configs[ReplicationProperties.leaderReplicationThrottledRate])
         throttles.follower.limit(
-            to: configs.integer(ofBroker: "follower.replication.throttled.rate", else: .max))
+            to: configs[ReplicationProperties.followerReplicationThrottledRate])
         throttles.logDirectories.limit(
-            to: configs.integer(ofBroker: "replica.alter.log.dirs.io.max.bytes.per.second", else: .max))
+            to: configs[ReplicationProperties.alterLogDirsIOMaxBytesPerSecond])
         broker.remote.copyRate.limit(to: configs.remote.copyBytesPerSecond)
         broker.remote.fetchRate.limit(
-            to: configs.integer(ofBroker: "remote.log.manager.fetch.max.bytes.per.second", else: .max))
+            to: configs[TieringProperties.fetchMaxBytesPerSecond])
         broker.remote.cache.limit(
-            to: Int(configs.integer(ofBroker: "remote.storage.cache.bytes", else: 128 << 20)))
-        directories.cordon(configs.list(ofBroker: "cordoned.log.dirs"))
+            to: Int(configs[TieringProperties.cacheBytes]))
+        directories.cordon(configs[LogProperties.cordonedLogDirs])
     }
 
     @inline(never)

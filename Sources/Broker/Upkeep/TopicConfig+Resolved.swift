@@ -1,12 +1,15 @@
 import CommitLog
+import Configuration
+import CoreProperties
 import HashTreeCollections
 import Metadata
 import Partitions
 import Records
+import SchemaConfiguration
 import Vocabulary
 
 /// Topic configurations in force, typed; the broker's side is resolved once for all topics.
-final class TopicConfigs: Sendable {
+final class TopicConfigs: Sendable, SettingSource {
     private let configs: EffectiveConfigs
     private let defaults: TopicSettings
     private let producerIDExpirationMs: Int64
@@ -18,24 +21,11 @@ final class TopicConfigs: Sendable {
         self.configs = configs
         defaults = configs.topicDefaults()
         remote = RemoteSettings(configs)
-        producerIDExpirationMs = Self.integer(configs, "producer.id.expiration.ms", else: 86_400_000)
+        producerIDExpirationMs = Int64(configs[LogProperties.producerIDExpirationMs])
         plain = TopicConfig(defaults, producerIDExpirationMs: producerIDExpirationMs)
     }
 
-    /// Values of the broker's own, `log.retention.check.interval.ms` and the like.
-    func integer(ofBroker name: String, else fallback: Int64) -> Int64 {
-        Self.integer(configs, name, else: fallback)
-    }
-
-    func isOn(ofBroker name: String) -> Bool { configs.isOn(name) }
-
-    func text(ofBroker name: String) -> String? {
-        ConfigCatalogue.broker[name] == nil ? nil : configs.broker(name).value.map(ConfigDefinition.trimmed)
-    }
-
-    func list(ofBroker name: String) -> [String] {
-        ConfigCatalogue.broker[name] == nil ? [] : ConfigDefinition.list(configs.broker(name).value ?? "")
-    }
+    func text(of definition: ConfigDefinition) -> String? { configs.text(of: definition) }
 
     /// - Parameter image: may be later than the one the defaults are from, as long as those have not changed.
     func config(of topic: String, in image: ClusterImage) -> TopicConfig {
@@ -43,20 +33,13 @@ final class TopicConfigs: Sendable {
         let settings = defaults.overridden(by: own)
         var config = TopicConfig(settings, producerIDExpirationMs: producerIDExpirationMs)
         config.produce.schemas = SchemaConfig.validation(of: topic, in: image)
-        if remote.isEnabled, TieringConfig.isEnabled(for: topic, in: image) {
+        if remote.isEnabled, image.isTiered(topic) {
             config.log.tiering = LogConfig.Tiering(
                 localRetentionMs: settings.localRetentionMs, localRetentionBytes: settings.localRetentionBytes, 
                 uploads: !settings.isRemoteCopyDisabled || settings.cleanupCompact)
             config.log.tiering?.downloads = settings.downloadsRemoteRecords
         }
         return config
-    }
-
-    private static func integer(_ configs: EffectiveConfigs, _ name: String, else fallback: Int64) -> Int64 {
-        guard ConfigCatalogue.broker[name] != nil, let value = configs.broker(name).value else {
-            return fallback
-        }
-        return Int64(ConfigDefinition.trimmed(value)) ?? fallback
     }
 }
 

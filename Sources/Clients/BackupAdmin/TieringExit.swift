@@ -1,5 +1,7 @@
 package import Admin
 import Client
+import Configuration
+import CoreProperties
 import Messages
 import Metadata
 import Vocabulary
@@ -26,14 +28,15 @@ package struct TieringExit {
     package var isTiered: Bool {
         get throws {
             let configs = try connection.configs(AdminRequests.topicResource, topic)
-            return TieringConfig.isEnabled(for: topic) { name in configs.first { $0.name == name }?.value }
+            return TopicPolicy.isTiered(topic) { name in configs.first { $0.name == name }?.value }
         }
     }
 
     /// - Parameter wait: pauses between two polls.
     package func run(wait: (Progress) throws -> Void) throws {
         try connection.alter(
-            AdminRequests.alterTopicConfigs(topic, set: [(TieringConfig.download, "true")], delete: []))
+            AdminRequests.alterTopicConfigs(
+                topic, set: [(TopicProperties.remoteStorageDownload.name, "true")], delete: []))
         // The brokers answer at different moments, so one clean poll is not enough.
         var cleanPolls = 0
         while cleanPolls < 2 {
@@ -45,14 +48,21 @@ package struct TieringExit {
         }
         try connection.alter(
             AdminRequests.alterTopicConfigs(
-                topic, set: [(TieringConfig.enable, "false"), (TieringConfig.deleteOnDisable, "true")],
-                delete: [TieringConfig.download]))
+                topic,
+                set: [
+                    (TopicProperties.remoteStorageEnable.name, "false"),
+                    (TopicProperties.remoteLogDeleteOnDisable.name, "true"),
+                ],
+                delete: [TopicProperties.remoteStorageDownload.name]))
         // It would disarm the guard of a topic that is tiered again. Those that are tiered by default need it.
         let names = try connection.configs(AdminRequests.topicResource, topic).filter { $0.value != nil }.map(
             \.name)
-        if TopicName.isInternal(topic) || names.contains(SchemaConfig.managed) { return }
+        if TopicName.isInternal(topic) || names.contains(TopicProperties.schemaRegistryManaged.name) {
+            return
+        }
         try connection.alter(
-            AdminRequests.alterTopicConfigs(topic, set: [], delete: [TieringConfig.deleteOnDisable]))
+            AdminRequests.alterTopicConfigs(
+                topic, set: [], delete: [TopicProperties.remoteLogDeleteOnDisable.name]))
     }
 
     /// A read makes the broker verify each batch, and repair a corrupt one from the bucket while it still can.

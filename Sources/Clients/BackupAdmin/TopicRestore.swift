@@ -1,5 +1,7 @@
 import Admin
 import Client
+import Configuration
+import CoreProperties
 import Messages
 import Metadata
 import Records
@@ -126,7 +128,7 @@ package struct TopicRestore {
             }
         }
         for (name, value) in configs { values[name] = value }
-        guard let retentionMs = TieringConfig.retentionMs(config: { values[$0] }) else { return warnings }
+        guard let retentionMs = TopicPolicy.retentionMs(config: { values[$0] }) else { return warnings }
         let (stored, cutoff) = (
             source.partitions.filter { $0.remoteBytes > 0 }, now.milliseconds - retentionMs
         )
@@ -141,8 +143,8 @@ package struct TopicRestore {
     /// Lowers the replication factor only if the cluster has too few brokers, counting the stopped ones.
     private func requestCreation(validateOnly: Bool) throws -> CreateTopicsResponse.CreatableTopicResult? {
         let dropped =
-            MirrorConfig.names + [TieringConfig.download] + configs.map(\.name)
-            + (target == source.name ? [] : [SchemaConfig.managed])
+            MirrorConfig.names + [TopicProperties.remoteStorageDownload.name] + configs.map(\.name)
+            + (target == source.name ? [] : [TopicProperties.schemaRegistryManaged.name])
         let kept = source.configs.filter { !dropped.contains($0.name) }.map {
             (name: $0.name, value: $0.value)
         }

@@ -1,7 +1,7 @@
 package import Admin
 import Client
 package import Messages
-package import Metadata
+import Metadata
 package import Vocabulary
 
 /// The brokers and partitions that a drain or a rebalance is planned from.

@@ -1,7 +1,8 @@
 package import Admin
 import Client
+import Configuration
 package import Messages
-package import Metadata
+import Metadata
 import Vocabulary
 
 /// The steps of a drain or a rebalance.

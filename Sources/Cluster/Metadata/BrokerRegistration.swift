@@ -1,3 +1,4 @@
+import HashTreeCollections
 package import Vocabulary
 
 /// Where a broker listens under one listener's name.
@@ -51,7 +52,7 @@ package struct FeatureRange: Hashable, Sendable {
     /// 1: streams groups (KIP-1071).
     package static let streamsVersion: String = "streams.version"
     /// Reaching the metadata version sets the feature to 1, which is refused before.
-    static let gated: [(name: String, version: MetadataVersion)] = [(shareVersion, .shareGroups), (streamsVersion, .streamsGroups), (eligibleLeadersVersion, .optionalEligibleLeaders)]
+    package static let gated: [(name: String, version: MetadataVersion)] = [(shareVersion, .shareGroups), (streamsVersion, .streamsGroups), (eligibleLeadersVersion, .optionalEligibleLeaders)]
     /// 2: each transaction has an epoch of its own, and clients leave adding partitions to the brokers (KIP-890).
     package static let transactionVersion = "transaction.version"
 }
@@ -73,9 +74,9 @@ package struct BrokerRegistration: Hashable, Sendable {
     package var isFenced: Bool
     package var isShuttingDown: Bool
     /// Directories that can take nothing more: their replicas are in no ISR that can do without them.
-    package internal(set) var fullDirectories: [UUID128] = []
+    package var fullDirectories: [UUID128] = []
     /// Directories that run out of space, or are slow: others lead, where others are in sync.
-    package internal(set) var strainedDirectories: [UUID128] = []
+    package var strainedDirectories: [UUID128] = []
 
     package init(
         id: BrokerID, epoch: Int64, incarnation: UUID128, endpoints: [BrokerEndpoint], rack: String? = nil,
@@ -104,5 +105,28 @@ package struct BrokerRegistration: Hashable, Sendable {
     /// Where a new replica goes: the only directory, or the broker's choice.
     package var defaultDirectory: UUID128 {
         directories.count == 1 ? directories[0] : ReplicaDirectory.unassigned
+    }
+}
+
+extension BrokerRegistration {
+    /// Whether a replica in that directory can lead: the broker is there, and so is the directory.
+    package func holdsReplicas(in directory: UUID128) -> Bool { isActive && has(directory) }
+
+    package func has(_ directory: UUID128) -> Bool {
+        switch directory {
+        case ReplicaDirectory.unassigned, ReplicaDirectory.migrating: directories != [ReplicaDirectory.lost]
+        case ReplicaDirectory.lost, ReplicaDirectory.emptied: false
+        default: directories.isEmpty || directories.contains(directory)
+        }
+    }
+}
+
+extension ClusterImage {
+    /// The broker or the controller-only node with that id.
+    package func node(_ id: BrokerID) -> BrokerRegistration? { brokers[id] ?? controllers[id] }
+
+    /// The brokers and the controller-only nodes, including fenced ones.
+    package var nodesByID: [BrokerRegistration] {
+        (Array(brokers.values) + controllers.values).sorted { $0.id < $1.id }
     }
 }

@@ -88,7 +88,7 @@ package struct ClusterImage: Sendable, Equatable {
 
     /// The matching partitions of all topics, sorted by key.
     @inline(never)
-    func partitions(
+    package func partitions(
         where isIncluded: (TopicIDPartition, PartitionState) -> Bool
     ) -> [(key: TopicIDPartition, value: PartitionState)] {
         var found: [(key: TopicIDPartition, value: PartitionState)] = []
@@ -127,7 +127,7 @@ package struct ClusterImage: Sendable, Equatable {
 
     mutating func jump(to offset: Offset) { lastOffset = offset }
 
-    mutating func apply(_ record: MetadataRecord) {
+    package mutating func apply(_ record: MetadataRecord) {
         if remote.schedule.phase != nil { remote = remote.checkingAttempt(after: record) }
         switch record {
         case .remote(let record): remote = remote.applying(record)

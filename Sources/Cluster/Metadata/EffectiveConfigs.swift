@@ -1,3 +1,4 @@
+package import Configuration
 import HashTreeCollections
 package import Vocabulary
 
@@ -40,16 +41,18 @@ package struct ResolvedConfig: Sendable, Equatable {
 
 /// Finds the values in force: the topic's own, then what was set at run time for this broker, then for all brokers,
 /// then the configuration file, then the default. Source: KIP-226.
-package struct EffectiveConfigs: Sendable {
+package struct EffectiveConfigs: Sendable, SettingSource {
     package let image: ClusterImage
     /// Whose file and whose dynamic values count; a topic's values may differ from broker to broker.
     package let broker: BrokerID
     /// The configuration file's properties.
     package let staticProperties: [String: String]
+    package let catalogues: ConfigCatalogues
     /// What was set at run time, the stronger first; mostly nothing.
     private let dynamic: [(source: ConfigSource, values: TreeDictionary<String, String>)]
 
-    package init(image: ClusterImage, broker: BrokerID, staticProperties: [String: String]) {
+    package init(image: ClusterImage, broker: BrokerID, staticProperties: [String: String], catalogues: ConfigCatalogues) {
+        self.catalogues = catalogues
         self.image = image
         self.broker = broker
         self.staticProperties = staticProperties
@@ -61,25 +64,25 @@ package struct EffectiveConfigs: Sendable {
 
     /// All of a topic's configuration, by name. A topic that does not exist has the defaults.
     package func topic(_ topic: String) -> [ResolvedConfig] {
-        ConfigCatalogue.topic.names.map { self.topic(topic, $0) }
+        catalogues.topic.names.map { self.topic(topic, $0) }
     }
 
     package func topic(_ topic: String, _ name: String) -> ResolvedConfig {
-        guard let definition = ConfigCatalogue.topic[name] else { invariantFailed("no topic config \(name)") }
+        guard let definition = catalogues.topic[name] else { invariantFailed("no topic config \(name)") }
         let common = resolve(name, definition, from: definition.synonyms)
         return image.configs[.topic(topic)]?[name].map { common.overridden(by: $0, from: .topic) } ?? common
     }
 
     /// All of the broker's configuration, by name, and what its listeners have of their own.
     package func allOfBroker() -> [ResolvedConfig] {
-        let catalogue = ConfigCatalogue.broker
+        let catalogue = catalogues.broker
         let named = dynamic.flatMap(\.values.keys) + staticProperties.keys
         let ofListeners = Set(named).filter { catalogue.definitions[$0] == nil && catalogue[$0] != nil }
         return (catalogue.names + ofListeners).sorted().map(broker)
     }
 
     package func broker(_ name: String) -> ResolvedConfig {
-        guard let definition = ConfigCatalogue.broker[name] else {
+        guard let definition = catalogues.broker[name] else {
             invariantFailed("no broker config \(name)")
         }
         // A listener without a value of its own has that of all listeners.
@@ -91,7 +94,7 @@ package struct EffectiveConfigs: Sendable {
     package func dynamicDefaults() -> [ResolvedConfig] {
         let values = image.config(.brokerDefault)
         return values.keys.sorted().compactMap { name in
-            guard let definition = ConfigCatalogue.broker[name], let value = values[name] else { return nil }
+            guard let definition = catalogues.broker[name], let value = values[name] else { return nil }
             return Self.described(
                 name, definition, [.init(name: name, value: value, source: .dynamicDefaultBroker)], value)
         }
@@ -100,8 +103,8 @@ package struct EffectiveConfigs: Sendable {
     /// A subscription to clients' metrics, by name; one that nobody made has the defaults.
     package func clientMetrics(_ subscription: String) -> [ResolvedConfig] {
         let own = image.config(ConfigResource(.clientMetrics, subscription))
-        return ConfigCatalogue.clientMetrics.names.compactMap { name in
-            guard let definition = ConfigCatalogue.clientMetrics[name] else { return nil }
+        return catalogues.clientMetrics.names.compactMap { name in
+            guard let definition = catalogues.clientMetrics[name] else { return nil }
             let common = Self.described(name, definition, [], definition.defaultValue)
             return own[name].map { common.overridden(by: $0, from: .clientMetrics) } ?? common
         }
@@ -109,11 +112,11 @@ package struct EffectiveConfigs: Sendable {
 
     /// A group of consumers, by name, whether it exists or not.
     package func group(_ group: String) -> [ResolvedConfig] {
-        ConfigCatalogue.group.names.map { self.group(group, $0) }
+        catalogues.group.names.map { self.group(group, $0) }
     }
 
     package func group(_ group: String, _ name: String) -> ResolvedConfig {
-        guard let definition = ConfigCatalogue.group[name] else { invariantFailed("no group config \(name)") }
+        guard let definition = catalogues.group[name] else { invariantFailed("no group config \(name)") }
         let value = definition.defaultValue
         let common =
             definition.synonyms.isEmpty
@@ -122,19 +125,25 @@ package struct EffectiveConfigs: Sendable {
         return image.config(ConfigResource(.group, group))[name].map { common.overridden(by: $0, from: .group) } ?? common
     }
 
-    /// A broker's boolean in force.
-    package func isOn(_ name: String) -> Bool {
-        ConfigDefinition.trimmed(broker(name).value ?? "").lowercased() == "true"
+    package func with(_ image: ClusterImage) -> EffectiveConfigs {
+        EffectiveConfigs(image: image, broker: broker, staticProperties: staticProperties, catalogues: catalogues)
     }
 
-    /// A broker's number in force; 0 where there is none.
-    package func number(_ name: String) -> Int { Int(ConfigDefinition.trimmed(broker(name).value ?? "")) ?? 0 }
+    /// For a topic or group property, this is the value that the broker supplies.
+    package func text(of definition: ConfigDefinition) -> String? {
+        let own = definition.scope == .broker ? [ConfigSynonym(definition.name)] : []
+        return resolve(definition.name, definition, from: own + definition.synonyms).value
+    }
 
-    /// A broker's text in force; nil where there is none.
-    package func text(_ name: String) -> String? { broker(name).value }
+    /// The resource's own value, or the one that it inherits.
+    package subscript<Value>(setting: Setting<Value>, of resource: ConfigResource) -> Value {
+        setting.value(from: image.config(resource)[setting.name] ?? text(of: setting.definition))
+    }
 
-    /// A broker's list in force.
-    package func list(_ name: String) -> [String] { ConfigDefinition.list(broker(name).value ?? "") }
+    /// Nil if the broker does not limit the group property.
+    package func limit(_ limit: ConfigLimit, for property: String) -> Int64? {
+        catalogues.broker[limit.name(for: property)].flatMap(text).flatMap(Int64.init(configText:))
+    }
 
     // MARK: Helpers
 
@@ -156,7 +165,7 @@ package struct EffectiveConfigs: Sendable {
         }
         for name in names { offer(name, staticProperties[name.name], .staticBroker) }
         for name in names {
-            offer(name, ConfigCatalogue.broker.definitions[name.name]?.defaultValue, .default)
+            offer(name, catalogues.broker.definitions[name.name]?.defaultValue, .default)
         }
         let told = found.drop { $0.name != names.first?.name }
         return Self.described(name, definition, Array(told), inForce ?? definition.defaultValue)

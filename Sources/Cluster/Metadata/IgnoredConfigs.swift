@@ -1,3 +1,4 @@
+import Configuration
 import HashTreeCollections
 package import Vocabulary
 
@@ -11,12 +12,17 @@ package struct IgnoredConfigs: Sendable {
         package let name: String
     }
 
+    private let catalogues: ConfigCatalogues
     private let ofFile: [String]
     private let listeners: [String]
     private let tlsListeners: [String]
 
     /// - Parameter listeners: the names of those with their own connection limits.
-    package init(ofFile: [String] = [], listeners: [String] = [], tlsListeners: [String] = []) {
+    package init(
+        _ catalogues: ConfigCatalogues, ofFile: [String] = [], listeners: [String] = [],
+        tlsListeners: [String] = []
+    ) {
+        self.catalogues = catalogues
         (self.ofFile, self.listeners, self.tlsListeners) = (ofFile, listeners, tlsListeners)
     }
 
@@ -29,15 +35,16 @@ package struct IgnoredConfigs: Sendable {
         }
         // A cluster default may be meant for a listener that only other nodes have.
         for name in image.config(.brokerDefault).keys where ignoresDynamicValue(of: name) {
-            let others = IgnoredConfigs(listeners: image.nodesByID.flatMap(\.endpoints).map(\.name))
+            let others = IgnoredConfigs(
+                catalogues, listeners: image.nodesByID.flatMap(\.endpoints).map(\.name))
             if others.ignoresDynamicValue(of: name) { found.insert(Entry(scope: .cluster, name: name)) }
         }
-        found.formUnion(Self.entries(ofTopicsAndGroups: image))
+        found.formUnion(entries(ofTopicsAndGroups: image))
         return found.sorted { ($0.scope.rawValue, $0.name) < ($1.scope.rawValue, $1.name) }
     }
 
     package func ignoresDynamicValue(of name: String) -> Bool {
-        guard let definition = ConfigCatalogue.broker[name], definition.appliesDynamicValue else {
+        guard let definition = catalogues.broker[name], definition.appliesDynamicValue else {
             return true
         }
         let isTLS = definition.name.hasPrefix("ssl.")
@@ -47,11 +54,11 @@ package struct IgnoredConfigs: Sendable {
         }
     }
 
-    private static func entries(ofTopicsAndGroups image: ClusterImage) -> Set<Entry> {
+    private func entries(ofTopicsAndGroups image: ClusterImage) -> Set<Entry> {
         var found: Set<Entry> = []
         for (resource, values) in image.configs where resource.kind == .topic || resource.kind == .group {
             let (scope, catalogue): (Scope, ConfigCatalogue) =
-                resource.kind == .topic ? (.topic, .topic) : (.group, .group)
+                resource.kind == .topic ? (.topic, catalogues.topic) : (.group, catalogues.group)
             for name in values.keys where catalogue[name]?.effect == .later {
                 found.insert(Entry(scope: scope, name: name))
             }

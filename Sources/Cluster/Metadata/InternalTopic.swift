@@ -1,10 +1,17 @@
+package import Configuration
+import CoreProperties
+import HashTreeCollections
 import Vocabulary
 
 /// A topic that holds coordinator state, and the rules that protect that state from admin requests.
 package struct InternalTopic: Sendable {
-    let name: String
-    /// Prefix of the broker properties that configure the topic.
-    let propertyPrefix: String
+    /// The broker properties that configure the topic.
+    package typealias Properties = (
+        partitions: Setting<Int>, replicas: Setting<Int>, minISR: Setting<Int>?, segmentBytes: Setting<Int>
+    )
+
+    package let name: String
+    package let properties: Properties
     private let contents: String
 
     /// DeleteTopics accepts internal topics only from this `client.id`.
@@ -12,20 +19,38 @@ package struct InternalTopic: Sendable {
     /// It guards against mistakes and is not access control.
     package static let forceDeleteClientID = "needletail-force-delete"
 
-    static let all = [
+    package static let all: [InternalTopic] = [
         InternalTopic(
-            TopicName.consumerOffsets, "offsets.topic", holds: "groups and their committed offsets"),
-        InternalTopic(TopicName.transactionState, "transaction.state.log", holds: "transactions"),
+            TopicName.consumerOffsets,
+            (
+                partitions: InternalTopicProperties.offsetsTopicNumPartitions,
+                replicas: InternalTopicProperties.offsetsTopicReplicationFactor,
+                minISR: nil, segmentBytes: InternalTopicProperties.offsetsTopicSegmentBytes
+            ), holds: "groups and their committed offsets"),
         InternalTopic(
-            TopicName.shareGroupState, "share.coordinator.state.topic", holds: "share group offsets"),
+            TopicName.transactionState,
+            (
+                partitions: InternalTopicProperties.transactionStateNumPartitions,
+                replicas: InternalTopicProperties.transactionStateReplicationFactor,
+                minISR: InternalTopicProperties.transactionStateMinISR,
+                segmentBytes: InternalTopicProperties.transactionStateSegmentBytes
+            ), holds: "transactions"),
+        InternalTopic(
+            TopicName.shareGroupState,
+            (
+                partitions: InternalTopicProperties.shareStateNumPartitions,
+                replicas: InternalTopicProperties.shareStateReplicationFactor,
+                minISR: InternalTopicProperties.shareStateMinISR,
+                segmentBytes: InternalTopicProperties.shareStateSegmentBytes
+            ), holds: "share group offsets"),
     ]
 
     /// Protected in the same way while the schema registry is on.
-    package static let schemas = InternalTopic(TopicName.schemas, "offsets.topic", holds: "schemas")
+    package static let schemas = InternalTopic(TopicName.schemas, all[0].properties, holds: "schemas")
 
-    private init(_ name: String, _ propertyPrefix: String, holds contents: String) {
+    private init(_ name: String, _ properties: Properties, holds contents: String) {
         self.name = name
-        self.propertyPrefix = propertyPrefix
+        self.properties = properties
         self.contents = contents
     }
 
@@ -45,7 +70,7 @@ package struct InternalTopic: Sendable {
     ///
     /// Unclean elections may be enabled explicitly, as a last resort. A nil value removes the config.
     @_optimize(none)
-    func checkChange(of config: String, to value: String?) throws(MetadataError) {
+    package func checkChange(of config: String, to value: String?) throws(MetadataError) {
         guard let pinned = pinnedConfigs.first(where: { $0.name == config }) else { return }
         var settings = TopicSettings()
         for (name, value) in pinnedConfigs { settings.set(name, value) }
@@ -66,11 +91,11 @@ package struct InternalTopic: Sendable {
                 + "To do so anyway, run: needletail topic delete --force \(name)")
     }
 
-    var repartitionError: MetadataError {
+    package var repartitionError: MetadataError {
         MetadataError(
             .policyViolation,
             "Cannot add partitions to internal topic \(name): \(contents) are located by the partition count and would be lost. "
-                + "Set \(propertyPrefix).num.partitions before the topic is created.")
+                + "Set \(properties.partitions.name) before the topic is created.")
     }
 }
 
@@ -79,4 +104,10 @@ extension TopicName {
     ///
     /// A transaction coordinator that lost a commit decision could abort a partly committed transaction.
     package static func inheritsUncleanElection(_ name: String) -> Bool { name != transactionState }
+}
+
+extension ClusterImage {
+    package var managesSchemas: Bool {
+        config(.topic(TopicName.schemas))[TopicProperties.schemaRegistryManaged.name] != nil
+    }
 }

@@ -53,12 +53,12 @@ package struct LogReport: Equatable, Sendable {
     }
 
     /// The replica knows that it may lack records which it had.
-    var mayBeIncomplete: Bool { condition == .refilling || condition == .droppedTail }
+    package var mayBeIncomplete: Bool { condition == .refilling || condition == .droppedTail }
 
-    var lastEpoch: LeaderEpoch { epochs.first?.epoch ?? .unknown }
+    package var lastEpoch: LeaderEpoch { epochs.first?.epoch ?? .unknown }
 
     /// The offset below which both logs hold the same records (KIP-101). Nil if they report no common epoch.
-    func commonEnd(with other: LogReport) -> Offset? {
+    package func commonEnd(with other: LogReport) -> Offset? {
         if epochs.isEmpty || other.epochs.isEmpty { return min(end, other.end) }
         for own in epochs {
             if let same = other.epochs.first(where: { $0.epoch == own.epoch }) {

@@ -230,3 +230,8 @@ package struct PartitionProposal: Sendable {
         self.recovery = recovery
     }
 }
+
+extension NewBroker {
+    /// A controller-only node has no listener for clients.
+    package var isControllerOnly: Bool { endpoints.isEmpty }
+}

@@ -1,13 +1,14 @@
+import Configuration
 import Vocabulary
 
 extension MetadataRecord {
     /// One line for `log dump`, without secrets.
     @_optimize(none)
-    package var redactedDescription: String {
+    package func redactedDescription(_ catalogues: ConfigCatalogues) -> String {
         switch self {
         case .configSet(let resource, let name, let value):
             // A name that this release does not know may be a password in another.
-            let isPublic = resource.catalogue[name]?.isSensitive == false
+            let isPublic = catalogues[resource.kind]?[name]?.isSensitive == false
             return "configSet(\(resource.kind) '\(resource.name)' \(name)=\(isPublic ? value : "[hidden]"))"
         case .aclCreated(let acl): return "aclCreated(\(acl))"
         case .aclDeleted(let acl): return "aclDeleted(\(acl))"

@@ -113,10 +113,12 @@ package struct DirectoryResult: Sendable, Equatable {
 
 /// What a command comes to.
 package struct MetadataDecision: Sendable, Equatable {
+    package static let recordsPerBatchMax: Int = 10_000
+
     /// To be appended in order, at one offset or more (see `isAtomic`), then replayed.
     package var records: [MetadataRecord]
     package var reply: MetadataReply
-    /// All or nothing: one transaction. Otherwise the records may be cut into several, of `Controller.recordsPerBatchMax`
+    /// All or nothing: one transaction. Otherwise the records may be cut into several, of `recordsPerBatchMax`
     /// each; after a part of them the same command does the rest.
     package var isAtomic: Bool
 

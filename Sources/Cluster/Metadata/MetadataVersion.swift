@@ -68,6 +68,9 @@ extension ClusterImage {
         )
     }
 
+    package var supportsShareGroups: Bool { features[FeatureRange.shareVersion] ?? 0 >= 1 }
+    package var supportsStreamsGroups: Bool { features[FeatureRange.streamsVersion] ?? 0 >= 1 }
+
     /// If not, clients see partitions as before KIP-966. Elections are the same, since their safety needs the ELR.
     package var reportsEligibleLeaders: Bool {
         metadataVersion < .optionalEligibleLeaders || features[FeatureRange.eligibleLeadersVersion] != nil

@@ -1,16 +1,18 @@
+import Configuration
+import CoreProperties
 import HashTreeCollections
 import Vocabulary
 
 /// The topic configs that `needletail mirror` sets. DescribeConfigs lists them only for topics that have them.
 package enum MirrorConfig {
     /// Identifies the source topic. While it is set, only the mirror writes to the topic, and retention is off.
-    package static let source: String = "mirror.source"
+    package static let source: String = TopicProperties.mirrorSource.name
     /// The former `source`, so that a restarted mirror can tell a promoted topic from an unrelated one.
-    package static let promoted: String = "mirror.promoted"
+    package static let promoted: String = TopicProperties.mirrorPromoted.name
     /// The end offsets at the promotion, by partition. Before them, both clusters have the same records.
-    package static let endOffsets: String = "mirror.end.offsets"
+    package static let endOffsets: String = TopicProperties.mirrorEndOffsets.name
     /// Set while `mirror demote` runs. See `MirrorDemotion`.
-    package static let demotion: String = "mirror.demotion"
+    package static let demotion: String = TopicProperties.mirrorDemotion.name
     package static let names: [String] = [demotion, endOffsets, promoted, source]
     /// What `source` begins with while `topic restore` fills the topic.
     package static let restorePrefix: String = "restore"
@@ -20,7 +22,7 @@ package enum MirrorConfig {
     }
 
     /// Older brokers would let producers write to a mirror.
-    static func checkCreation(
+    package static func checkCreation(
         of topic: String, with values: [(name: String, value: String)], in image: ClusterImage
     )
         throws(MetadataError)
@@ -40,7 +42,7 @@ package enum MirrorConfig {
     /// Kafka and Needletail both count producer ids from 0. A source's producer that reconnects to this cluster would
     /// share its id with a local one, and its batches would be acknowledged as duplicates. So a mirror's target
     /// continues in a range that depends on its cluster id, and that JSON numbers still hold exactly.
-    static func producerIDJump(in image: ClusterImage) -> MetadataRecord? {
+    package static func producerIDJump(in image: ClusterImage) -> MetadataRecord? {
         let hash = (image.clusterID ?? "").utf8.reduce(UInt64(0)) { $0 &* 1_099_511_628_211 &+ UInt64($1) }
         let first = Int64(256 + hash % 1_000_003) << 32
         return image.nextProducerID < first ? .producerIDsAllocated(to: .none, epoch: -1, next: first) : nil
@@ -48,7 +50,7 @@ package enum MirrorConfig {
 
     /// The only changes are a promotion and a demotion. AlterConfigs, which drops the configs that it does not name, must
     /// not end a mirror by accident, and a topic must not become one before it has been compared with the source.
-    static func checkChange(from old: Controller.Values, to new: Controller.Values, in image: ClusterImage)
+    package static func checkChange(from old: ConfigValues, to new: ConfigValues, in image: ClusterImage)
         throws(MetadataError)
     {
         if new[endOffsets] != nil || new[demotion] != nil { try image.require(.demotedTopics) }
@@ -75,22 +77,5 @@ extension ClusterImage {
     /// Whether a broker's unused producer ids date from before `MirrorConfig.producerIDJump`.
     package func hasLeftBehind(producerIDs ids: Range<Int64>) -> Bool {
         !ids.isEmpty && nextProducerID - ids.upperBound > 1 << 32
-    }
-}
-
-extension ConfigCatalogue {
-    mutating func addTopicMirroring() {
-        add(
-            MirrorConfig.source, .string, nil, .nonEmpty, reach: .clusterWide,
-            does: "The cluster and topic that this read-only topic mirrors. Needletail only.")
-        add(
-            MirrorConfig.promoted, .string, nil, .nonEmpty, reach: .clusterWide,
-            does: "The cluster and topic that this topic mirrored until its promotion. Needletail only.")
-        add(
-            MirrorConfig.endOffsets, .string, nil, .nonEmpty, reach: .clusterWide,
-            does: "The end offset of each partition at the promotion. Needletail only.")
-        add(
-            MirrorConfig.demotion, .string, nil, .nonEmpty, reach: .clusterWide,
-            does: "Set while `mirror demote` runs: where it truncates the partitions. Needletail only.")
     }
 }

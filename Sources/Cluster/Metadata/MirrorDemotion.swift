@@ -37,7 +37,8 @@ package struct MirrorDemotion: CustomStringConvertible {
     }
 
     @_optimize(none)
-    static func elections(for text: String?, of name: String, in image: ClusterImage) throws(MetadataError)
+    package static func elections(for text: String?, of name: String, in image: ClusterImage)
+        throws(MetadataError)
         -> [MetadataRecord]
     {
         guard let text, let topic = image.topic(named: name) else { return [] }
@@ -50,7 +51,7 @@ package struct MirrorDemotion: CustomStringConvertible {
             let key = TopicIDPartition(topic: topic.id, partition: index)
             // The bucket wins over an elected replica, and would bring the records back.
             guard image.remote[key]?.manifest == nil,
-                !TieringConfig.isEnabled(for: name, in: image) || image.remote.schedule.marker == nil
+                !image.isTiered(name) || image.remote.schedule.marker == nil
             else {
                 throw MetadataError(
                     .invalidConfig,

@@ -158,3 +158,8 @@ package enum ReplicaDirectory {
     /// The replica begins anew, with nothing, and nobody leads from whom it could get what it had. Ours, not Kafka's.
     package static let emptied = UUID128(high: 0, low: 3)
 }
+
+extension PartitionState {
+    /// Replicas come or go (KIP-455).
+    package var isMoving: Bool { !adding.isEmpty || !removing.isEmpty }
+}

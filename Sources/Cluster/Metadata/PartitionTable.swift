@@ -33,7 +33,7 @@ package struct PartitionTable: Sendable, Hashable {
     package func states(of topic: TopicID) -> TopicPartitions { topics[topic] ?? TopicPartitions() }
 
     /// The topics that have partitions, sorted.
-    var topicIDs: [TopicID] { topics.keys.sorted() }
+    package var topicIDs: [TopicID] { topics.keys.sorted() }
 
     /// The partitions whose ISR is too small to commit records.
     /// - Parameter minimum: a topic's `min.insync.replicas`. Called only for under-replicated topics.

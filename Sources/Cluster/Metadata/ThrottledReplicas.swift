@@ -1,3 +1,4 @@
+import Configuration
 package import Vocabulary
 
 /// Which replicas of a topic are slowed down while they catch up (KIP-73).

@@ -1,3 +1,5 @@
+import Configuration
+import CoreProperties
 package import HashTreeCollections
 
 /// A topic's configuration as numbers and switches, for the code that runs by it.
@@ -5,45 +7,43 @@ package import HashTreeCollections
 /// Made once from the broker's side with `EffectiveConfigs.topicDefaults()`, then for each topic with its own values on
 /// top: a topic costs no more than the values it has.
 package struct TopicSettings: Sendable, Equatable {
-    package var cleanupDelete = true
-    package var cleanupCompact = false
-    package var retentionMs: Int64 = 604_800_000
-    package var shareRetentionMs: Int64 = 0
-    package var retentionBytes: Int64 = -1
-    package var localRetentionMs: Int64 = -2
-    package var localRetentionBytes: Int64 = -2
-    package var isRemoteCopyDisabled = false
+    package var cleanupDelete = TopicProperties.cleanupPolicy.defaultValue.contains("delete")
+    package var cleanupCompact = TopicProperties.cleanupPolicy.defaultValue.contains("compact")
+    package var retentionMs: Int64 = TopicProperties.retentionMs.defaultValue
+    package var shareRetentionMs: Int64 = TopicProperties.shareRetentionMaxMs.defaultValue
+    package var retentionBytes: Int64 = TopicProperties.retentionBytes.defaultValue
+    package var localRetentionMs: Int64 = TopicProperties.localRetentionMs.defaultValue
+    package var localRetentionBytes: Int64 = TopicProperties.localRetentionBytes.defaultValue
+    package var isRemoteCopyDisabled = TopicProperties.remoteLogCopyDisable.defaultValue
     package var downloadsRemoteRecords = false
-    package var fileDeleteDelayMs: Int64 = 60_000
-    package var deleteRetentionMs: Int64 = 86_400_000
-    package var segmentBytes: Int64 = 1 << 30
-    package var segmentMs: Int64 = 604_800_000
-    package var segmentJitterMs: Int64 = 0
-    package var segmentIndexBytes: Int64 = 10 << 20
-    package var indexIntervalBytes: Int64 = 4096
-    package var preallocate = false
-    package var flushMessages: Int64 = .max
-    package var flushMs: Int64 = .max
-    package var writeCaching = false
-    package var maxMessageBytes: Int64 = 1_048_588
+    package var fileDeleteDelayMs: Int64 = TopicProperties.fileDeleteDelayMs.defaultValue
+    package var deleteRetentionMs: Int64 = TopicProperties.deleteRetentionMs.defaultValue
+    package var segmentBytes: Int64 = TopicProperties.segmentBytes.defaultValue
+    package var segmentMs: Int64 = TopicProperties.segmentMs.defaultValue
+    package var segmentJitterMs: Int64 = TopicProperties.segmentJitterMs.defaultValue
+    package var segmentIndexBytes: Int64 = TopicProperties.segmentIndexBytes.defaultValue
+    package var indexIntervalBytes: Int64 = TopicProperties.indexIntervalBytes.defaultValue
+    package var preallocate = TopicProperties.preallocate.defaultValue
+    package var flushMessages: Int64 = TopicProperties.flushMessages.defaultValue
+    package var flushMs: Int64 = TopicProperties.flushMs.defaultValue
+    package var writeCaching = TopicProperties.writeCaching.defaultValue
+    package var maxMessageBytes: Int64 = TopicProperties.maxMessageBytes.defaultValue
     /// `producer`, `uncompressed`, or a codec's name.
-    package var compressionType = "producer"
-    package var gzipLevel: Int64 = -1
-    package var lz4Level: Int64 = 9
-    package var zstdLevel: Int64 = 3
-    package var isLogAppendTime = false
-    package var timestampBeforeMaxMs: Int64 = .max
-    package var timestampAfterMaxMs: Int64 = 3_600_000
-    package var minCleanableDirtyRatio = 0.5
-    package var minCompactionLagMs: Int64 = 0
-    package var maxCompactionLagMs: Int64 = .max
-    package var minInSyncReplicas: Int64 = 1
-    package var allowsUncleanElection = false
+    package var compressionType = TopicProperties.compressionType.defaultValue
+    package var gzipLevel: Int64 = TopicProperties.compressionGzipLevel.defaultValue
+    package var lz4Level: Int64 = TopicProperties.compressionLz4Level.defaultValue
+    package var zstdLevel: Int64 = TopicProperties.compressionZstdLevel.defaultValue
+    package var isLogAppendTime = TopicProperties.messageTimestampType.defaultValue == "LogAppendTime"
+    package var timestampBeforeMaxMs: Int64 = TopicProperties.messageTimestampBeforeMaxMs.defaultValue
+    package var timestampAfterMaxMs: Int64 = TopicProperties.messageTimestampAfterMaxMs.defaultValue
+    package var minCleanableDirtyRatio = TopicProperties.minCleanableDirtyRatio.defaultValue
+    package var minCompactionLagMs: Int64 = TopicProperties.minCompactionLagMs.defaultValue
+    package var maxCompactionLagMs: Int64 = TopicProperties.maxCompactionLagMs.defaultValue
+    package var minInSyncReplicas: Int64 = TopicProperties.minInSyncReplicas.defaultValue
+    package var allowsUncleanElection = TopicProperties.uncleanLeaderElectionEnable.defaultValue
     package var isMirror = false
     package var throttledLeaders = ThrottledReplicas.none
     package var throttledFollowers = ThrottledReplicas.none
-
-    static let internalSegmentBytes: String = "internal.segment.bytes"
 
     package init() {}
 
@@ -52,7 +52,7 @@ package struct TopicSettings: Sendable, Equatable {
         if values.isEmpty { return self }
         var result = self
         for (name, value) in values { result.set(name, value) }
-        if let value = values[Self.internalSegmentBytes] { result.set("segment.bytes", value) }
+        if let value = values[TopicProperties.internalSegmentBytes.name] { result.set(TopicProperties.segmentBytes.name, value) }
         return result
     }
 
@@ -65,16 +65,16 @@ package struct TopicSettings: Sendable, Equatable {
             self[keyPath: field] = ConfigDefinition.trimmed(value).lowercased() == "true"
         }
         switch name {
-        case "cleanup.policy":
+        case TopicProperties.cleanupPolicy.name:
             let policies = ConfigDefinition.list(value)
             cleanupDelete = policies.contains("delete")
             cleanupCompact = policies.contains("compact")
         case MirrorConfig.source: isMirror = true
-        case "compression.type": compressionType = value
-        case "leader.replication.throttled.replicas": throttledLeaders = ThrottledReplicas(value)
-        case "follower.replication.throttled.replicas": throttledFollowers = ThrottledReplicas(value)
-        case "message.timestamp.type": isLogAppendTime = value == "LogAppendTime"
-        case "min.cleanable.dirty.ratio": minCleanableDirtyRatio = Double(ConfigDefinition.trimmed(value)) ?? minCleanableDirtyRatio
+        case TopicProperties.compressionType.name: compressionType = value
+        case TopicProperties.leaderReplicationThrottledReplicas.name: throttledLeaders = ThrottledReplicas(value)
+        case TopicProperties.followerReplicationThrottledReplicas.name: throttledFollowers = ThrottledReplicas(value)
+        case TopicProperties.messageTimestampType.name: isLogAppendTime = value == "LogAppendTime"
+        case TopicProperties.minCleanableDirtyRatio.name: minCleanableDirtyRatio = Double(ConfigDefinition.trimmed(value)) ?? minCleanableDirtyRatio
         default: break
         }
     }
@@ -83,23 +83,23 @@ package struct TopicSettings: Sendable, Equatable {
     private typealias Switch = any WritableKeyPath<TopicSettings, Bool> & Sendable
 
     private static let numbers: [String: Number] = [
-        "retention.ms": \.retentionMs, "retention.bytes": \.retentionBytes, ShareConfig.retentionMax: \.shareRetentionMs,
-        "local.retention.ms": \.localRetentionMs, "local.retention.bytes": \.localRetentionBytes,
-        "file.delete.delay.ms": \.fileDeleteDelayMs, "delete.retention.ms": \.deleteRetentionMs,
-        "segment.bytes": \.segmentBytes, "segment.ms": \.segmentMs, "segment.jitter.ms": \.segmentJitterMs,
-        "segment.index.bytes": \.segmentIndexBytes, "index.interval.bytes": \.indexIntervalBytes,
-        "flush.messages": \.flushMessages, "flush.ms": \.flushMs, "max.message.bytes": \.maxMessageBytes,
-        "compression.gzip.level": \.gzipLevel, "compression.lz4.level": \.lz4Level,
-        "compression.zstd.level": \.zstdLevel, "message.timestamp.before.max.ms": \.timestampBeforeMaxMs,
-        "message.timestamp.after.max.ms": \.timestampAfterMaxMs,
-        "min.compaction.lag.ms": \.minCompactionLagMs,
-        "max.compaction.lag.ms": \.maxCompactionLagMs, "min.insync.replicas": \.minInSyncReplicas,
+        TopicProperties.retentionMs.name: \.retentionMs, TopicProperties.retentionBytes.name: \.retentionBytes, TopicProperties.shareRetentionMaxMs.name: \.shareRetentionMs,
+        TopicProperties.localRetentionMs.name: \.localRetentionMs, TopicProperties.localRetentionBytes.name: \.localRetentionBytes,
+        TopicProperties.fileDeleteDelayMs.name: \.fileDeleteDelayMs, TopicProperties.deleteRetentionMs.name: \.deleteRetentionMs,
+        TopicProperties.segmentBytes.name: \.segmentBytes, TopicProperties.segmentMs.name: \.segmentMs, TopicProperties.segmentJitterMs.name: \.segmentJitterMs,
+        TopicProperties.segmentIndexBytes.name: \.segmentIndexBytes, TopicProperties.indexIntervalBytes.name: \.indexIntervalBytes,
+        TopicProperties.flushMessages.name: \.flushMessages, TopicProperties.flushMs.name: \.flushMs, TopicProperties.maxMessageBytes.name: \.maxMessageBytes,
+        TopicProperties.compressionGzipLevel.name: \.gzipLevel, TopicProperties.compressionLz4Level.name: \.lz4Level,
+        TopicProperties.compressionZstdLevel.name: \.zstdLevel, TopicProperties.messageTimestampBeforeMaxMs.name: \.timestampBeforeMaxMs,
+        TopicProperties.messageTimestampAfterMaxMs.name: \.timestampAfterMaxMs,
+        TopicProperties.minCompactionLagMs.name: \.minCompactionLagMs,
+        TopicProperties.maxCompactionLagMs.name: \.maxCompactionLagMs, TopicProperties.minInSyncReplicas.name: \.minInSyncReplicas,
     ]
 
     private static let switches: [String: Switch] = [
-        "preallocate": \.preallocate, "write.caching": \.writeCaching,
-        "unclean.leader.election.enable": \.allowsUncleanElection, "remote.log.copy.disable": \.isRemoteCopyDisabled,
-        TieringConfig.download: \.downloadsRemoteRecords,
+        TopicProperties.preallocate.name: \.preallocate, TopicProperties.writeCaching.name: \.writeCaching,
+        TopicProperties.uncleanLeaderElectionEnable.name: \.allowsUncleanElection, TopicProperties.remoteLogCopyDisable.name: \.isRemoteCopyDisabled,
+        TopicProperties.remoteStorageDownload.name: \.downloadsRemoteRecords,
     ]
 }
 
@@ -107,7 +107,7 @@ extension EffectiveConfigs {
     /// What holds for a topic that says nothing itself.
     package func topicDefaults() -> TopicSettings {
         var settings = TopicSettings()
-        for name in ConfigCatalogue.topic.names {
+        for name in catalogues.topic.names {
             let resolved = topic("", name)
             if let value = resolved.value { settings.set(name, value) }
         }

@@ -9,17 +9,17 @@ package struct StoreSettings: Sendable {
     let s3: Result<S3Settings, ObjectError>
 
     /// - Parameter property: returns nil or an empty value for a property that is not set.
-    package init(url: String, property: (String) -> String?, environment: [String: String])
+    package init(url: String, timeoutMs: Int64, property: (String) -> String?, environment: [String: String])
         throws(ObjectError)
     {
         func value(_ name: String) -> String? {
             property(name).map { Text.trimmed($0) }.flatMap { $0.isEmpty ? nil : $0 }
         }
         location = try StoreLocation(url)
-        guard let timeout = Int32(value("remote.storage.request.timeout.ms") ?? "30000"), timeout > 0 else {
+        guard timeoutMs > 0, timeoutMs <= Int32.max else {
             throw ObjectError(.refused, "remote.storage.request.timeout.ms must be from 1 to \(Int32.max)")
         }
-        timeoutMs = Int64(timeout)
+        self.timeoutMs = timeoutMs
         s3 = Result { () throws(ObjectError) in try S3Settings(property: value, environment: environment) }
         if case .bucket = location { _ = try s3.get() }
     }

@@ -125,13 +125,13 @@ package enum APITable {
     static func register(in services: DataServices) { for entry in entries { entry.onDataLoop(services) } }
 
     static func handlers(for services: ControlServices) -> LocalHandlers {
-        let handlers = LocalHandlers(responder: Responder(turn: services.loop.turn))
+        let handlers = LocalHandlers(responder: Responder(turn: services.loop.turn, catalogues: .all))
         for entry in entries { entry.onControlLoop?(services, handlers) }
         return handlers
     }
 
     static func handlers(for member: QuorumMember, turn: LoopTurn) -> LocalHandlers {
-        let handlers = LocalHandlers(responder: Responder(turn: turn))
+        let handlers = LocalHandlers(responder: Responder(turn: turn, catalogues: .all))
         for entry in entries { entry.onQuorumLoop?(member, handlers) }
         return handlers
     }

@@ -1,5 +1,6 @@
 package import Authentication
 import BrokerRuntime
+import Configuration
 import Cryptography
 import Glibc
 package import Metadata

@@ -1,4 +1,6 @@
 import BrokerRuntime
+import Configuration
+import CoreProperties
 import Host
 import Metadata
 
@@ -35,6 +37,7 @@ struct ListenerLimits: Sendable {
     /// - Parameter property: returns the value in force under exactly that name, dynamic or from the file.
     func apply(_ property: (String) -> String?, quotas: ClientQuotas, to rates: ConnectionRates) {
         func number(_ name: String) -> Int? { property(name).flatMap { Int(ConfigDefinition.trimmed($0)) } }
+        func value(_ setting: Setting<Int>) -> Int { setting.value(from: property(setting.name)) }
         func rate(_ name: String) -> Double? { number(name).flatMap { $0 < Int32.max ? Double($0) : nil } }
 
         var overrides: [String: Int] = [:]
@@ -44,16 +47,16 @@ struct ListenerLimits: Sendable {
                 item[item.index(after: colon)...])
         }
         broker.update(
-            totalMax: number("max.connections") ?? .max,
-            perAddressMax: number("max.connections.per.ip") ?? .max,
+            totalMax: value(NetworkProperties.maxConnections),
+            perAddressMax: value(NetworkProperties.maxConnectionsPerIP),
             overrides: overrides)
 
         var limits = ConnectionRates.Limits()
         limits.broker = rate("max.connection.creation.rate")
         limits.protectedListeners = protected
         limits.quotas = quotas
-        let windowSeconds = number("quota.window.size.seconds") ?? 1
-        limits.burstSeconds = Double(max(1, (number("quota.window.num") ?? 11) - 1)) * Double(windowSeconds)
+        let windowSeconds = value(NodeProperties.quotaWindowSizeSeconds)
+        limits.burstSeconds = Double(max(1, value(NodeProperties.quotaWindowNum) - 1)) * Double(windowSeconds)
         limits.delayMaxMs = Int64(windowSeconds) * 1000
         for (name, listener) in listeners {
             let prefix = TLSListenerSettings.prefix(of: name)

@@ -1,5 +1,7 @@
+import Assembly
 import BrokerRuntime
 import CLinux
+import Configuration
 import Host
 import Logging
 import Metadata
@@ -95,8 +97,7 @@ final class ListenerWatcher: Sendable {
 
     /// Looks up what the operator has set under exactly one name: no default, and no value of all listeners.
     static func properties(of config: BrokerConfig, in image: ClusterImage) -> (String) -> String? {
-        let configs = EffectiveConfigs(
-            image: image, broker: config.nodeID, staticProperties: config.properties)
+        let configs = config.effective(in: image)
         return { name in
             guard ConfigCatalogue.broker[name] != nil else { return nil }
             return configs.broker(name).synonyms.first { $0.name == name && $0.source != .default }?.value

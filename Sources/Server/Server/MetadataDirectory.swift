@@ -1,5 +1,6 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
 import Glibc
 import Host
 import Metadata

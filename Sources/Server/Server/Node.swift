@@ -64,8 +64,6 @@ package final class Node: Sendable {
         config.servesSchemas = open.registry != nil
         config.controllerListeners = open.controllers.map(\.name)
         config.authenticatesAllClients = settings.listeners.allSatisfy(settings.authenticatesClients)
-        let allowsAnonymous = config.properties["controller.listener.allow.anonymous"] ?? ""
-        config.allowsAnonymousControllerClients = ConfigDefinition.trimmed(allowsAnonymous).lowercased() == "true"
         let controller = config.quorum.endpoint.map { Listener(name: $0.listener, host: $0.host, port: UInt16(clamping: $0.port)) }
         config.quorum.endpoint = Self.endpoints([controller].compactMap { $0 }, open.controllers).first
         let syncNumbers = SyncNumbers()

@@ -1,8 +1,10 @@
 import BrokerRuntime
+import Configuration
 import Glibc
 import Host
 import Logging
 import Metadata
+import SchemaConfiguration
 
 /// The broker's listening sockets: the data loops' for Kafka's clients, the quorum loop's for other replicas and for
 /// ZooKeeper's clients, and the one for HTTP.
@@ -47,7 +49,7 @@ struct NodeListeners {
                 controllers.append(listener.at(open.port))
             }
             let zookeeperClients = ConnectionLimits(
-                perAddressMax: settings.broker.zookeeper.connectionsPerAddressMax,
+                perAddressMax: settings.zookeeperConnectionsPerAddressMax,
                 perAddressRefusal: .init(property: "zookeeper.maxClientCnxns"), within: limits.broker)
             for listener in settings.zookeeperListeners {
                 var open = try Self.open(
@@ -64,7 +66,7 @@ struct NodeListeners {
                 http = listener.at(open.port)
             }
             if let listener = settings.registryListener, !settings.broker.isControllerOnly {
-                let open = try Self.open(listener, settings.backlog, property: SchemaConfig.listener, mayMove: mayMove, logger)
+                let open = try Self.open(listener, settings.backlog, property: SchemaProperties.registryListener.name, mayMove: mayMove, logger)
                 (ofRegistry, registry) = (open, listener.at(open.port))
             }
         } catch {

@@ -1,4 +1,6 @@
 import BrokerRuntime
+import Configuration
+import CoreProperties
 import Cryptography
 import Metadata
 import Quorum
@@ -46,7 +48,7 @@ struct StaticVoters {
 extension BrokerSettings {
     /// The entries of `controller.quorum.voters`, including this node's own.
     var staticVoters: [QuorumSettings.Place] {
-        ConfigDefinition.list(broker.properties["controller.quorum.voters"] ?? "").compactMap(
+        broker[QuorumProperties.voters].compactMap(
             QuorumSettings.Place.init(voter:))
     }
 }

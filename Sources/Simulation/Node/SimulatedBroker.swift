@@ -74,7 +74,7 @@ enum SimulatedBroker {
     }
 
     static func config(_ node: SimulatedNode, _ options: SimulationOptions) -> BrokerConfig {
-        var config = BrokerConfig()
+        var config = BrokerConfig(.all)
         // So small that it is gone round often.
         config.journalBytesMax = 256 << 10
         // Every second broker exhausts its budget.

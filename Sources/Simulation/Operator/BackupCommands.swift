@@ -174,7 +174,7 @@ final class BackupCommands {
         }
         // A broker with older metadata may not know yet that tiering was turned on.
         guard isDone != nil,
-            cluster.leader?.topology.map({ TieringConfig.isEnabled(for: name, in: $0.image) }) == false
+            cluster.leader?.topology.map({ $0.image.isTiered(name) }) == false
         else { return true }
         disabling = nil
         cluster.topics?.topicOperator.setSwitchingTiering(of: name, false)

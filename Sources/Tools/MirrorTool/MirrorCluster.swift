@@ -1,6 +1,7 @@
 import Admin
 import Client
 import CommandSupport
+import Configuration
 import Messages
 import Metadata
 import MirrorCopy

@@ -2,6 +2,8 @@ import Admin
 import ArgumentParser
 import Client
 import CommandSupport
+import Configuration
+import CoreProperties
 import Messages
 import Metadata
 import MirrorCopy
@@ -205,11 +207,12 @@ struct MirrorDemote: ParsableCommand {
             )
         }
         for topic in topics {
-            guard let config = topic.targetConfigs[TieringConfig.enable], config.isOverride,
+            guard let config = topic.targetConfigs[TopicProperties.remoteStorageEnable.name],
+                config.isOverride,
                 config.value == "false"
             else { continue }
             report.warnOnce(
-                "restore points lack \(topic.name); to include it, run 'needletail config set --topic \(topic.name) \(TieringConfig.enable)=true'"
+                "restore points lack \(topic.name); to include it, run 'needletail config set --topic \(topic.name) \(TopicProperties.remoteStorageEnable.name)=true'"
             )
         }
         try target.alter(

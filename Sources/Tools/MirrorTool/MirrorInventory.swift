@@ -1,6 +1,7 @@
 import Admin
 import Client
 import CommandSupport
+import Configuration
 import Metadata
 import MirrorCopy
 import Vocabulary

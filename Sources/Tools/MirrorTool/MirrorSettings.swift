@@ -1,10 +1,12 @@
 import Admin
 import Client
 import CommandSupport
+import Configuration
 import Messages
 import Metadata
 import MirrorCopy
 import SecurityAdmin
+import Shares
 import Vocabulary
 
 /// Copies client quotas and group configs. Values that the target already has stay, and whatever cannot be copied
@@ -106,7 +108,7 @@ struct MirrorSettings {
                 let request = AdminRequests.alterGroupConfigs(group.text, set: [(name, value)])
                 for result in try target.call(request).responses where result.errorCode != 0 {
                     refused("\(name) of group \(group.text)", result.errorCode, result.errorMessage)
-                    guard name == ShareConfig.deadLetterTopic else { continue }
+                    guard name == QueueProperties.deadLetterTopic.name else { continue }
                     report.notCopied(
                         "group \(group.text) drops the tasks that it gives up; before its workers start, promote "
                             + "topic \(value) and run 'needletail config set --group \(Escape.shellWord(group.text)) "

@@ -1,6 +1,9 @@
 import Admin
+import Assembly
 import Client
 import CommandSupport
+import Configuration
+import CoreProperties
 import Messages
 import Metadata
 import MirrorCopy
@@ -21,7 +24,7 @@ final class MirrorTopics {
     /// These name the source's brokers, or describe its storage or its registry.
     private static let localPrefixes: [String] = [
         "leader.replication.", "follower.replication.", "remote.", "local.retention.", "mirror.",
-        SchemaConfig.managed,
+        TopicProperties.schemaRegistryManaged.name,
     ]
     /// These decide which records a topic accepts and keeps. They are copied also where the source inherits them:
     /// otherwise a topic that is kept for ever would get the target's default retention.

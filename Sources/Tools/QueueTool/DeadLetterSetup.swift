@@ -1,8 +1,11 @@
 import Admin
 import Client
 import CommandSupport
+import Configuration
+import CoreProperties
 import Messages
 import Metadata
+import Shares
 import Vocabulary
 
 /// Creates a share group's dead-letter topic.
@@ -13,7 +16,7 @@ struct DeadLetterSetup {
 
     /// The group settings that copy failed tasks there.
     var groupSettings: [(name: String, value: String)] {
-        [(ShareConfig.deadLetterTopic, topic), (ShareConfig.copiesDeadRecords, "true")]
+        [(QueueProperties.deadLetterTopic.name, topic), (QueueProperties.copiesDeadRecords.name, "true")]
     }
 
     /// Keeps an existing topic if it can take the letters.
@@ -26,7 +29,7 @@ struct DeadLetterSetup {
         let factor = partitions?.map(\.replicas.count).min().map { Int16(clamping: $0) } ?? -1
         // A dead task must stay recoverable, so no retention deletes it.
         var configs: [(name: String, value: String)] =
-            [(ShareConfig.acceptsDeadLetters, "true"), ("cleanup.policy", "delete")]
+            [(TopicProperties.acceptsDeadLetters.name, "true"), ("cleanup.policy", "delete")]
             + ["retention.ms", "retention.bytes"].map { ($0, "-1") }
         let tiering = "remote.storage.enable"
         if let value = try queues.topicSetting(tiering, of: source) { configs.append((tiering, value)) }

@@ -2,8 +2,10 @@ import Admin
 package import ArgumentParser
 import ClientRuntime
 import CommandSupport
+import Configuration
 import JSONValues
 import Metadata
+import Shares
 import Vocabulary
 
 package struct QueueCommand: ParsableCommand {
@@ -120,7 +122,7 @@ struct QueueDescribe: ParsableCommand {
                 [["topic", "partition", "start", "end", "lag"] + QueueCounts.columns] + rows, indent: 2)
         }
         if let total = QueueCounts.sum(of: partitions) { printNotes(total) }
-        if let topic = settings?.first(where: { $0.key == ShareConfig.deadLetterTopic })?.value,
+        if let topic = settings?.first(where: { $0.key == QueueProperties.deadLetterTopic.name })?.value,
             !topic.isEmpty,
             let problem = try queues.problem(ofDeadLetterTopic: topic, reading: partitions.map(\.place.topic))
         {

@@ -3,9 +3,12 @@ import ArgumentParser
 import Client
 import ClientRuntime
 import CommandSupport
+import Configuration
+import CoreProperties
 import JSONValues
 import Messages
 import Metadata
+import Shares
 import Vocabulary
 
 struct QueueCreate: ParsableCommand {
@@ -63,7 +66,7 @@ struct QueueCreate: ParsableCommand {
         guard let current = try queues.settings(of: group) else {
             throw Failure.failed("cannot read the settings of group \(group) (needs describe-configs on it)")
         }
-        let existing = current[ShareConfig.deadLetterTopic].flatMap { $0.isEmpty ? nil : $0 }
+        let existing = current[QueueProperties.deadLetterTopic.name].flatMap { $0.isEmpty ? nil : $0 }
         let letters = DeadLetterSetup(group: group, topic: deadLetterTopic ?? existing)
         if let problem = ShareConfig.problem(ofName: letters.topic, prefix: "") {
             throw Failure.failed("\(problem); choose a name with --dead-letter-topic")
@@ -112,7 +115,7 @@ struct QueueCreate: ParsableCommand {
             complain("warning: retention.bytes=\(bytes) deletes tasks even if they are unfinished")
         }
         try queues.warnIfCompacted(topic)
-        let name = ShareConfig.retentionMax
+        let name = TopicProperties.shareRetentionMaxMs.name
         let isSet =
             try config.contains { $0.name == name } || queues.topicSetting(name, of: topic) != nil
         guard maxAge != nil || !isSet else { return }

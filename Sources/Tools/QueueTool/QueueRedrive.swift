@@ -2,8 +2,10 @@ import Admin
 import ArgumentParser
 import ClientRuntime
 import CommandSupport
+import Configuration
 import JSONValues
 import Metadata
+import Shares
 import Vocabulary
 
 struct QueueRedrive: ParsableCommand {
@@ -46,11 +48,13 @@ struct QueueRedrive: ParsableCommand {
     func run() throws {
         let queues = try QueueSession(connection)
         _ = try queues.existing(name)
-        guard let source = try deadLetterTopic ?? queues.settings(of: name)?[ShareConfig.deadLetterTopic],
+        guard
+            let source = try deadLetterTopic
+                ?? queues.settings(of: name)?[QueueProperties.deadLetterTopic.name],
             !source.isEmpty
         else {
             throw Failure.failed(
-                "group \(name) has no \(ShareConfig.deadLetterTopic), or you may not read it; pass --dead-letter-topic"
+                "group \(name) has no \(QueueProperties.deadLetterTopic.name), or you may not read it; pass --dead-letter-topic"
             )
         }
         let cluster = try RedriveSession(self, from: source, queues: queues)

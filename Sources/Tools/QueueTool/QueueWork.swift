@@ -5,7 +5,9 @@ import Client
 import ClientRuntime
 import ClientSessions
 import CommandSupport
+import Configuration
 import Metadata
+import Shares
 import Vocabulary
 
 struct QueueWork: ParsableCommand {
@@ -100,15 +102,15 @@ struct QueueWork: ParsableCommand {
             try startAtOldest(group, in: places, queues, knowsSettings: settings != nil)
             if isNew { hasStart = try queues.set([(Self.startSetting, "earliest")], for: group) == nil }
         }
-        if let name = settings?[ShareConfig.deadLetterTopic], !name.isEmpty {
+        if let name = settings?[QueueProperties.deadLetterTopic.name], !name.isEmpty {
             if let problem = try queues.problem(ofDeadLetterTopic: name, reading: [topic]) {
                 complain("warning: \(problem)")
             }
-        } else if isNew, settings?[ShareConfig.deadLetterTopic] == nil {
+        } else if isNew, settings?[QueueProperties.deadLetterTopic.name] == nil {
             try addDeadLetterTopic(to: group, queues)
         } else if settings != nil, !quiet {
             complain(
-                "note: group \(group) has no \(ShareConfig.deadLetterTopic), so tasks that keep failing are dropped; "
+                "note: group \(group) has no \(QueueProperties.deadLetterTopic.name), so tasks that keep failing are dropped; "
                     + "'needletail queue create' adds one")
         }
         return hasStart ? nil : topicID

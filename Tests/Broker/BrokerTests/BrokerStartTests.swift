@@ -9,7 +9,7 @@ struct BrokerStartTests {
 
     private func refusal() throws -> String {
         let before = try disks.map { try $0.list("") }
-        let refusal = #expect(throws: StartError.self) { try BrokerStart(config: BrokerConfig(), disks: disks, seed: 1) }
+        let refusal = #expect(throws: StartError.self) { try BrokerStart(config: BrokerConfig(.all), disks: disks, seed: 1) }
         #expect(try disks.map { try $0.list("") } == before, "nothing is touched")
         return refusal?.description ?? ""
     }
@@ -27,6 +27,6 @@ struct BrokerStartTests {
 
     @Test func `what is no partition is no past`() throws {
         for name in ["lost+found", "orders-0.00000000000000070000000000000009-delete"] { try disks[1].createDirectory(name) }
-        _ = try BrokerStart(config: BrokerConfig(), disks: disks, seed: 1)
+        _ = try BrokerStart(config: BrokerConfig(.all), disks: disks, seed: 1)
     }
 }

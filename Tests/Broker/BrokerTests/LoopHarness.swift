@@ -32,7 +32,7 @@ final class LoopHarness {
     var lines: [LogLine] = []
 
     init(loops count: Int = 1, _ change: (inout BrokerConfig) -> Void = { _ in }) {
-        var config = BrokerConfig()
+        var config = BrokerConfig(.all)
         config.dataLoops = count
         change(&config)
         brokerDisk = BrokerDisk(disk: disk, directoryID: .zero)

@@ -1,3 +1,4 @@
+import Controller
 import HashTreeCollections
 import Metadata
 import Testing

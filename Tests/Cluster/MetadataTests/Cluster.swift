@@ -1,3 +1,5 @@
+import Assembly
+import Controller
 import HashTreeCollections
 import Metadata
 import Testing
@@ -12,7 +14,7 @@ struct Cluster {
     let now: Timestamp = 1_700_000_000_000
 
     init(seed: UInt64 = 1, properties: [String: String] = [:]) {
-        controller = Controller(seed: seed, broker: 1, staticProperties: properties)
+        controller = Controller(seed: seed, broker: 1, staticProperties: properties, catalogues: .all)
     }
 
     /// A formatted cluster of brokers 1...n, broker k in rack `racks[k - 1]`.

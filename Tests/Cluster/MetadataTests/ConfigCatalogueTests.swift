@@ -1,3 +1,6 @@
+import Assembly
+import Configuration
+import Controller
 import Metadata
 import Testing
 

@@ -1,3 +1,6 @@
+import Assembly
+import Configuration
+import Controller
 import Foundation
 import Metadata
 
@@ -105,7 +108,7 @@ enum ConfigurationPage {
         case .atLeast(let low): "\(definition.type) ≥ \(low)"
         case .range(let low, let high): "\(low) to \(high)"
         case .doubleRange(let low, let high): "\(low) to \(high)"
-        case .oneOf(let values): codeList(values)
+        case .oneOf(let values, _): codeList(values)
         case .listOf(let values): "list of \(codeList(values))"
         case .nonEmpty: "non-empty \(definition.type)"
         case .throttledReplicas: "list of `partition:broker`, or `*`"

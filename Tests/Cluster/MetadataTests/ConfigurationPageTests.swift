@@ -1,3 +1,5 @@
+import Assembly
+import Configuration
 import Foundation
 import Metadata
 import Testing
@@ -5,6 +7,7 @@ import Testing
 struct ConfigurationPageTests {
     private let root = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+        .deletingLastPathComponent()
 
     @Test func `the generated sections are current`() throws {
         let file = root.appendingPathComponent("docs/configuration.md")
@@ -40,7 +43,7 @@ struct ConfigurationPageTests {
         let read = try namesInUse(excluding: [
             "Server/Settings/", "Server/Environment/", "Server/Check/", "CheckConfigs",
         ])
-        let ignored = IgnoredConfigs(listeners: ["A"], tlsListeners: ["A"])
+        let ignored = IgnoredConfigs(.all, listeners: ["A"], tlsListeners: ["A"])
         let catalogue = ConfigCatalogue.broker
         let unreported = catalogue.names.filter { !read.contains($0) }.flatMap {
             [$0, "listener.name.a.\($0)"]
@@ -56,35 +59,36 @@ struct ConfigurationPageTests {
         return Set(lines.filter { $0.hasPrefix("| `") }.map { $0.components(separatedBy: "`")[1] })
     }
 
-    /// Property names that the broker's sources spell out, and those that it derives from them.
+    /// Property names that the broker's sources look up or spell out, and those that it derives from them.
     private func namesInUse(excluding paths: [String] = []) throws -> Set<String> {
         let catalogues: [ConfigCatalogue] = [.broker, .topic, .group]
         let known = Set(catalogues.flatMap(\.names))
-        let getters = [
-            "ofBroker: ", "reader.int(", "reader.text(", "reader.list(", "isOn(", "configs.number(",
-        ]
         // The `start` command opens this file before it reads the other settings.
         var names: Set<String> = ["audit.log.file"]
-        for source in try brokerSources(excluding: paths + ["ConfigCatalogue"]) {
-            let pieces = source.components(separatedBy: "\"")
-            for (before, literal) in zip(pieces, pieces.dropFirst()) where !literal.contains("\\(") {
-                // `SASLOAuthReader` shortens its names.
-                if before.hasSuffix("prefix + "), known.contains("sasl.oauthbearer.\(literal)") {
-                    names.insert("sasl.oauthbearer.\(literal)")
-                }
-                if known.contains(literal) || getters.contains(where: { before.hasSuffix($0) }) {
-                    names.insert(literal)
-                }
+        let sources = try brokerSources(excluding: paths)
+        var declared: [String: String] = [:]
+        for source in sources {
+            guard let list = try matches(#"package enum (\w+Properties) "#, in: source).first?[0] else {
+                continue
+            }
+            for match in try matches(#"let (\w+): Setting<[^"]*"([^"]+)""#, in: source) {
+                declared["\(list).\(match[0])"] = match[1]
             }
         }
+        let unlisted = Set(declared.values).subtracting(
+            (catalogues + [.clientMetrics]).flatMap(\.definitions.keys))
+        #expect(unlisted.isEmpty, "Add these to the `all` of their file.")
+        for source in sources where !source.contains("let all: [ConfigDefinition]") {
+            let settings = try matches(#"\b(\w+Properties\.\w+)"#, in: source).compactMap { declared[$0[0]] }
+            names.formUnion(known.intersection(settings + source.components(separatedBy: "\"")))
+        }
+        // `GroupConfig` and `ShareConfig` name these only to hold them back during an upgrade.
+        names.subtract(["consumer", "share", "streams"].map { "\($0).assignor.offload.enable" })
+        names.remove("share.assignment.interval.ms")
         for name in names {
             for catalogue in catalogues { names.formUnion(catalogue[name]?.synonyms.map(\.name) ?? []) }
         }
-        // Built at run time by `InternalTopic`, `SASLOAuthReader` and `ConfigCatalogue.bounds(ofGroup:)`.
-        for prefix in ["offsets.topic", "transaction.state.log", "share.coordinator.state.topic"] {
-            let suffixes = ["num.partitions", "replication.factor", "segment.bytes", "min.isr"]
-            names.formUnion(known.intersection(suffixes.map { "\(prefix).\($0)" }))
-        }
+        // Built at run time by `SASLOAuthReader` and `ConfigLimit`.
         names.formUnion(["id", "secret"].map { "sasl.oauthbearer.client.credentials.client.\($0)" })
         for kind in ["consumer", "share", "streams"] {
             for name in names where name.hasPrefix("\(kind).") {
@@ -96,8 +100,17 @@ struct ConfigurationPageTests {
         return names
     }
 
+    /// The capture groups of each match.
+    private func matches(_ pattern: String, in source: String) throws -> [[String]] {
+        let text = NSString(string: source)
+        let all = NSRange(location: 0, length: text.length)
+        return try NSRegularExpression(pattern: pattern).matches(in: source, range: all).map { match in
+            (1..<match.numberOfRanges).map { text.substring(with: match.range(at: $0)) }
+        }
+    }
+
     private func brokerSources(excluding paths: [String]) throws -> [String] {
-        try ["Broker", "Host", "Machines"].flatMap { layer in
+        try ["Cluster", "Broker", "Features", "Host", "Server"].flatMap { layer in
             let directory = root.appendingPathComponent("Sources/\(layer)")
             return try FileManager.default.subpathsOfDirectory(atPath: directory.path)
                 .filter { file in file.hasSuffix(".swift") && !paths.contains { file.contains($0) } }

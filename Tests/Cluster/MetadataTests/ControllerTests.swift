@@ -1,3 +1,5 @@
+import Assembly
+import Controller
 import HashTreeCollections
 import Metadata
 import Testing
@@ -46,7 +48,7 @@ struct ControllerTests {
         try cluster.create(NewTopic(name: "a", partitionCount: 3), NewTopic(name: "b"))
         try cluster.fence(2)
         let log = cluster.log
-        var controller = Controller(seed: 1)
+        var controller = Controller(seed: 1, catalogues: .all)
         for (index, records) in log.enumerated() { controller.replay(records, at: Offset(Int64(index))) }
         var expected = ClusterImage()
         for (index, records) in log.enumerated() {
@@ -127,7 +129,7 @@ struct ControllerTests {
     }
 
     @Test func `records of other machines may lie in between`() {
-        var controller = Controller(seed: 1)
+        var controller = Controller(seed: 1, catalogues: .all)
         controller.replay(.clusterFormatted(clusterID: "a"), at: 7)
         controller.replay(.featureSet(name: "x", level: 1), at: 12)
         controller.committed(upTo: 10)

@@ -1,3 +1,4 @@
+import Controller
 import Testing
 import Vocabulary
 

@@ -1,3 +1,7 @@
+import Assembly
+import Configuration
+import Controller
+import CoreProperties
 import HashTreeCollections
 import Metadata
 import Testing
@@ -128,7 +132,7 @@ struct EffectiveConfigsTests {
         for name in ConfigCatalogue.topic.names {
             let definition = try #require(ConfigCatalogue.topic[name])
             // Partition leaders read that one from the image.
-            guard definition.effect == .now, name != ShareConfig.acceptsDeadLetters else { continue }
+            guard definition.effect == .now, name != TopicProperties.acceptsDeadLetters.name else { continue }
             if ["remote.storage.enable", "remote.log.delete.on.disable"].contains(name) { continue }
             let other: String
             switch definition.type {

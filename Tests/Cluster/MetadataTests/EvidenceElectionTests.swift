@@ -1,3 +1,5 @@
+import Assembly
+import Controller
 import Metadata
 import Testing
 import Vocabulary
@@ -236,7 +238,8 @@ struct EvidenceElectionTests {
         try cluster.create(NewTopic(name: "gone", assignments: [(0, [1, 2])]))
         let loss = MajorityLoss(cluster.image, lost: [1, 2])
         #expect(loss.inSync.map(\.topic) == ["t"] && loss.unavailable.map(\.topic) == ["gone"])
-        cluster.controller = Controller(image: loss.image(historyID: UUID128(high: 5, low: 5)), seed: 1)
+        cluster.controller = Controller(
+            image: loss.image(historyID: UUID128(high: 5, low: 5)), seed: 1, catalogues: .all)
         #expect(cluster.image.history?.recoveries == 1)
         try cluster.restart(3)
         #expect(try cluster.report(3, [0: 100]) == 3)

@@ -1,3 +1,5 @@
+import Controller
+
 /// The broker configurations of Apache Kafka 4.3, as its documentation lists them: name, type, default, how a change reaches brokers.
 enum KafkaBrokerConfigs {
     struct Fact: Sendable {

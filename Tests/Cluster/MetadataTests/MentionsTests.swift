@@ -1,5 +1,6 @@
 import Testing
 
+@testable import Controller
 @testable import Metadata
 
 struct MentionsTests {

@@ -2,6 +2,7 @@ import HashTreeCollections
 import Testing
 import Vocabulary
 
+@testable import Controller
 @testable import Metadata
 
 struct PartitionTableTests {

@@ -1,9 +1,14 @@
+import Configuration
+import CoreProperties
+import HashTreeCollections
 import Testing
 import Vocabulary
 
 @testable import Metadata
 
-private let store = [TieringConfig.systemEnable: "true", TieringConfig.url: "file:///bucket"]
+private let store = [
+    NodeProperties.remoteStorageEnable.name: "true", NodeProperties.remoteStorageURL.name: "file:///bucket",
+]
 
 extension Cluster {
     fileprivate static func tiered(
@@ -18,7 +23,8 @@ extension Cluster {
     fileprivate mutating func createTiered(_ configs: [(String, String?)] = []) throws -> ErrorCode? {
         try refusal(
             NewTopic(
-                name: "t", assignments: [(0, [1, 2])], configs: [(TieringConfig.enable, "true")] + configs))?
+                name: "t", assignments: [(0, [1, 2])],
+                configs: [(TopicProperties.remoteStorageEnable.name, "true")] + configs))?
             .code
     }
 
@@ -51,6 +57,16 @@ extension Cluster {
 }
 
 struct RemoteControllerTests {
+    @Test func `a default policy that would compact a tiered topic is not stored`() throws {
+        var cluster = try Cluster.tiered()
+        try cluster.createTiered()
+        _ = try cluster.upload(to: 10, after: nil)
+        let change = ConfigAlteration(
+            resource: .brokerDefault, changes: [("log.cleanup.policy", .set, "compact")])
+        try cluster.run(.incrementalAlterConfigs([change], validateOnly: false))
+        #expect(cluster.image.config(.brokerDefault)["log.cleanup.policy"] == nil)
+    }
+
     @Test func `tiering needs its level and a store`() throws {
         var (old, plain) = try (Cluster.tiered(level: .znodeImport), Cluster.tiered(properties: [:]))
         #expect(try old.createTiered() == .unsupportedVersion && plain.createTiered() == .invalidConfig)

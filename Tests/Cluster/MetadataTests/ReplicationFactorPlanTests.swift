@@ -1,4 +1,5 @@
 import Metadata
+import PlacementAdmin
 import Testing
 import Vocabulary
 

@@ -1,3 +1,5 @@
+import Assembly
+import Controller
 import Metadata
 import Testing
 import Vocabulary
@@ -110,7 +112,7 @@ struct SecurityCodecTests {
         var dumped = ""
         dump(record, to: &dumped)
         let command = MetadataCommand.security(.alterScram([Self.user.upsertion]))
-        for text in [record.redactedDescription, "\(record)", String(reflecting: command), dumped] {
+        for text in [record.redactedDescription(.all), "\(record)", String(reflecting: command), dumped] {
             #expect(text.contains("4096"))
             for byte in [0xA1, 0xB1, 0xC1] { #expect(!text.contains("\(byte)"), "\(text)") }
         }
@@ -122,13 +124,14 @@ struct SecurityCodecTests {
         "a.later.release.knows",
     ])
     func `descriptions hide sensitive and unknown configs`(name: String) {
-        let text = MetadataRecord.configSet(.broker(1), name: name, value: "hunter2").redactedDescription
+        let text = MetadataRecord.configSet(.broker(1), name: name, value: "hunter2").redactedDescription(
+            .all)
         #expect(text.contains("\(name)=[hidden]") && !text.contains("hunter2"))
     }
 
     @Test func `descriptions show other configs`() {
         let record = MetadataRecord.configSet(.topic("t"), name: "retention.ms", value: "5")
-        #expect(record.redactedDescription.contains("retention.ms=5"))
+        #expect(record.redactedDescription(.all).contains("retention.ms=5"))
     }
 
     /// Truncated and extended input is an error. Corrupt input is an error or a value that survives a round trip.

@@ -1,3 +1,4 @@
+import Controller
 import Metadata
 import Testing
 import Vocabulary

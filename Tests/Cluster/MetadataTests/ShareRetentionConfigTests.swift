@@ -1,3 +1,5 @@
+import Configuration
+import CoreProperties
 import HashTreeCollections
 import Metadata
 import Testing
@@ -12,7 +14,7 @@ struct ShareRetentionConfigTests {
                 name: MetadataVersion.feature, level: level.rawValue, allowsDowngrade: false)
             try cluster.run(.updateFeatures([update], validateOnly: false))
             var topic = NewTopic(name: "t", assignments: [(0, [1])])
-            topic.configs = [(ShareConfig.retentionMax, "1000")]
+            topic.configs = [(TopicProperties.shareRetentionMaxMs.name, "1000")]
             _ = try? cluster.create(topic)
             return cluster.image.topicIDs["t"] != nil
         }

@@ -1,6 +1,8 @@
 import BrokerRuntime
+import Configuration
 import Server
 import Testing
+import Znodes
 
 struct QuorumSettingsTests {
     private func problems(_ text: String) -> [String] {
@@ -204,10 +206,9 @@ struct QuorumSettingsTests {
         let zookeeper = settings.broker.zookeeper
         #expect(zookeeper.sessionTimeoutMinMs == 1000)
         #expect(zookeeper.sessionTimeoutMaxMs == 10_000)
-        #expect(zookeeper.connectionsPerAddressMax == .max)
-        #expect(zookeeper.commands.contains("mntr"))
-        #expect(!ZooKeeperSettings().commands.contains("mntr"))
-        #expect(ZooKeeperSettings().commands.contains("srvr"))
+        #expect(settings.zookeeperConnectionsPerAddressMax == .max)
+        #expect(settings.broker[ZnodeProperties.commands] == ["*"])
+        #expect(ZnodeProperties.commands.defaultValue == ["srvr"])
         #expect(zookeeper.skipsACLs)
         #expect(!zookeeper.areExtendedTypesEnabled)
         // Bounds of their own, and as much as the protocol can say.

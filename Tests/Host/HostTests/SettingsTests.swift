@@ -1,4 +1,6 @@
+import Assembly
 import BrokerRuntime
+import Configuration
 import Glibc
 import Host
 import Metadata

@@ -20,7 +20,7 @@ struct ContractTests {
     private func settings(_ kind: String, overrides: [String: String] = [:]) throws -> StoreSettings {
         try StoreSettings(
             url: kind == "s3" ? "\(bucketURL!)\(UUID())" : "file://\(scratch.path)/new/root",
-            property: { _ in nil },
+            timeoutMs: 30_000, property: { _ in nil },
             environment: environment.merging(overrides) { $1 })
     }
 

@@ -11,12 +11,14 @@ struct S3Tests {
     @Test func settingsAreValidated() throws {
         for url in ["", "s3://", "s3:///a", "s3://a:b@c/d", "s3://a/../b", "file://a", "file:///", "gs://a"] {
             #expect(throws: ObjectError.self) {
-                try StoreSettings(url: url, property: { _ in nil }, environment: [:])
+                try StoreSettings(url: url, timeoutMs: 1, property: { _ in nil }, environment: [:])
             }
         }
         for name in ["s3.endpoint", "s3.region", "request.timeout.ms"].map({ "remote.storage." + $0 }) {
             let error = #expect(throws: ObjectError.self) {
-                try StoreSettings(url: "s3://a", property: { $0 == name ? "a:1" : nil }, environment: [:])
+                try StoreSettings(
+                    url: "s3://a", timeoutMs: name.hasSuffix(".ms") ? 0 : 1,
+                    property: { $0 == name ? "a:1" : nil }, environment: [:])
             }
             #expect(error?.description.contains(name) == true)
         }

@@ -13,10 +13,9 @@ func makeStore(
         "AWS_ENDPOINT_URL": server.url, "AWS_EC2_METADATA_SERVICE_ENDPOINT": server.url,
         "AWS_EC2_METADATA_DISABLED": "true",
     ]
-    let properties = properties.merging(["remote.storage.request.timeout.ms": "\(timeoutMs)"]) { $1 }
     return PooledObjectStore(
         try StoreSettings(
-            url: url, property: { properties[$0] }, environment: local.merging(environment) { $1 }))
+            url: url, timeoutMs: Int64(timeoutMs), property: { properties[$0] }, environment: local.merging(environment) { $1 }))
 }
 
 extension PooledObjectStore {

@@ -1,18 +1,26 @@
+package import Configuration
+import CoreProperties
 package import Metadata
 import Synchronization
 package import Vocabulary
 
 package struct QuotaSettings: Sendable {
     /// `quota.window.size.seconds`
-    package var windowSeconds: Double = 1
+    package var windowSeconds: Double
     /// How long an idle client can save up its quota. As in Kafka, all windows but the current one.
-    package var burstSeconds: Double = 10
-    package var mutationBurstSeconds: Double = 11
+    package var burstSeconds: Double
+    package var mutationBurstSeconds: Double
     /// Nanoseconds, read only for clients with a `request_percentage`. The host supplies it, because loops
     /// cannot read a clock.
     package var stopwatch: @Sendable () -> Int64 = { 0 }
 
-    package init() {}
+    package init(_ values: some SettingSource = DefaultSettings()) {
+        windowSeconds = Double(values[NodeProperties.quotaWindowSizeSeconds])
+        burstSeconds = windowSeconds * Double(max(1, values[NodeProperties.quotaWindowNum] - 1))
+        mutationBurstSeconds =
+            Double(values[NodeProperties.controllerQuotaWindowSizeSeconds])
+            * Double(values[NodeProperties.controllerQuotaWindowNum])
+    }
 }
 
 /// This broker's usage of the client quotas (KIP-13, KIP-55, KIP-124, KIP-599).

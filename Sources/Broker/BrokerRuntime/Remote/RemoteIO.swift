@@ -1,4 +1,6 @@
 import CommitLog
+import Configuration
+import CoreProperties
 package import Metadata
 package import Partitions
 package import Ports
@@ -213,5 +215,7 @@ extension RemoteError {
 
 extension ObjectError {
     package static let noStore: ObjectError = ObjectError(
-        .refused, "this broker needs \(TieringConfig.systemEnable)=true and \(TieringConfig.url)")
+        .refused,
+        "this broker needs \(NodeProperties.remoteStorageEnable.name)=true and \(NodeProperties.remoteStorageURL.name)"
+    )
 }

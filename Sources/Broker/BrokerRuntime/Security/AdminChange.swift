@@ -1,4 +1,4 @@
-import Metadata
+package import Metadata
 import Vocabulary
 
 /// One change that an admin request asked for, and its outcome.
@@ -11,7 +11,7 @@ package struct AdminChange {
     ]
 
     private let access: Access
-    private let describe: () -> String
+    private let describe: (ConfigCatalogues) -> String
     private let error: ErrorCode
 
     /// - Parameters:
@@ -19,15 +19,20 @@ package struct AdminChange {
     ///     only if the change is logged, because one request can fail a million times.
     ///   - error: the code in the response.
     package init(_ access: Access, _ description: @autoclosure @escaping () -> String, error: Int16) {
+        self.init(access, error: error) { _ in description() }
+    }
+
+    /// For a change of configs, whose definitions say which values may be shown.
+    package init(_ access: Access, error: Int16, describe: @escaping (ConfigCatalogues) -> String) {
         self.access = access
-        describe = description
+        self.describe = describe
         self.error = ErrorCode(rawValue: error) ?? .unknownServerError
     }
 
     /// - Parameter limit: a caller that can report failures keeps one, so that it applies across requests.
     package static func audit(
         _ changes: [AdminChange], of context: RequestContext, in turn: LoopTurn,
-        limit: FailedChangeLimit = FailedChangeLimit()
+        limit: FailedChangeLimit = FailedChangeLimit(), catalogues: ConfigCatalogues = .core
     ) {
         let (sender, now) = (AuditedSender(context.origin), turn.now.instant)
         for line in limit.takeSummaries(at: now) { turn.emit(.log(line)) }
@@ -36,15 +41,15 @@ package struct AdminChange {
             guard isApplied || limit.admit(sender, at: now) else { continue }
             let line = AuditEvent.change.line(
                 isApplied ? "Applied an admin change." : "An admin change failed.", from: sender,
-                change.fields(apiKey: context.apiKey))
+                change.fields(apiKey: context.apiKey, catalogues))
             turn.emit(.log(line))
         }
     }
 
-    private func fields(apiKey: Int16) -> [(key: String, value: String)] {
+    private func fields(apiKey: Int16, _ catalogues: ConfigCatalogues) -> [(key: String, value: String)] {
         let name = AuditEvent.shortened(access.resource.name.text)
         return AuditEvent.fields(apiKey: apiKey, access.operation, access.resource.type, name: name) + [
-            ("change", AuditEvent.shortened(describe(), bytesMax: Self.descriptionBytesMax)),
+            ("change", AuditEvent.shortened(describe(catalogues), bytesMax: Self.descriptionBytesMax)),
             ("outcome", error == .none ? "OK" : error.name),
         ]
     }

@@ -1,4 +1,6 @@
 package import Authentication
+package import Configuration
+import CoreProperties
 package import Cryptography
 package import Principals
 
@@ -10,11 +12,12 @@ package struct SecuritySettings: Sendable {
     package var controllerListener: String = ""
     /// `delegation.token.secret.key`. Nil: delegation tokens are disabled.
     package var tokenSecret: [UInt8]?
-    /// `connection.failed.authentication.delay.ms`
-    package var failureDelayMs: Int64 = 100
+    package var failureDelayMs: Int64
     package var entropy: Entropy = .system
 
-    package init() {}
+    package init(_ values: some SettingSource = DefaultSettings()) {
+        failureDelayMs = values[NetworkProperties.connectionFailedAuthenticationDelayMs]
+    }
 
     package subscript(listener: String) -> ListenerSecurity { listeners[listener] ?? ListenerSecurity() }
 }
@@ -30,8 +33,7 @@ package struct ListenerSecurity: Sendable {
     package var principalMapping: PrincipalMapping = .default
     /// `connections.max.reauth.ms`, for the mechanisms that have a limit.
     package var sessionMaxMs: [SASLMechanism: Int64] = [:]
-    /// `sasl.server.max.receive.size`
-    package var saslBytesMax: Int = 512 << 10
+    package var saslBytesMax: Int = NetworkProperties.saslServerMaxReceiveSize.defaultValue
 
     package init() {}
 

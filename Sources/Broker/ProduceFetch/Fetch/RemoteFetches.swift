@@ -1,5 +1,6 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
 import Metadata
 import Partitions
 import Ports
@@ -133,7 +134,7 @@ struct RemoteFetches {
 
     private func waitMs(of wait: FetchWait) -> Int64 {
         max(
-            Int64(loop.configs.number("remote.fetch.max.wait.ms")),
+            loop.configs[TieringProperties.fetchMaxWaitMs],
             wait.maxWaitMs <= 0 ? Self.immediateWaitMs : 0)
     }
 }

@@ -1,5 +1,6 @@
 package import BrokerRuntime
 import CommitLog
+import Configuration
 package import Messages
 import Metadata
 import Partitions
@@ -159,7 +160,7 @@ package final class ListOffsetsHandler: APIHandler {
         if items.isEmpty { return reply.send(response) }
         var timeoutMs =
             request.timeoutMs > 0
-            ? Int64(request.timeoutMs) : Int64(loop.configs.number("remote.list.offsets.request.timeout.ms"))
+            ? Int64(request.timeoutMs) : loop.configs[TieringProperties.listOffsetsRequestTimeoutMs]
         if items.allSatisfy({ response.topics[$0.topic].partitions[$0.partition].offset >= 0 }) {
             timeoutMs = min(timeoutMs, Self.recordTimeWaitMs)
         }

@@ -1,5 +1,7 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
+import CoreProperties
 package import Messages
 import Metadata
 import Partitions
@@ -386,7 +388,7 @@ package final class ProduceHandler: InPlaceHandler {
     private var verifiesTransactions: Bool {
         if verification.topologyVersion != loop.topology.version {
             verification = (
-                loop.topology.version, loop.configs.isOn("transaction.partition.verification.enable")
+                loop.topology.version, loop.configs[LogProperties.transactionPartitionVerificationEnable]
             )
         }
         return verification.isEnabled

@@ -1,6 +1,8 @@
 import BrokerRuntime
 import Client
 import CommitLog
+import Configuration
+import CoreProperties
 import HashTreeCollections
 import Metadata
 package import Partitions
@@ -40,8 +42,8 @@ package final class ReplicaFetcher: PartitionObserver {
     /// The sessions that may have a request to send.
     private var queued: [LeaderSession] = []
     private lazy var limits: ReplicaFetchCall.Limits = ReplicaFetchCall.Limits(
-        bytesMax: Int32(clamping: max(1, loop.configs.number("replica.fetch.response.max.bytes"))),
-        partitionBytesMax: Int32(clamping: max(1, loop.configs.number("replica.fetch.max.bytes"))))
+        bytesMax: Int32(clamping: max(1, loop.configs[ReplicationProperties.fetchResponseMaxBytes])),
+        partitionBytesMax: Int32(clamping: max(1, loop.configs[ReplicationProperties.fetchMaxBytes])))
     private var stalls: ReplicationStalls = ReplicationStalls()
     /// The partitions that all requests so far have named. For tests.
     private(set) var requestedPartitions: Int = 0

@@ -1,5 +1,6 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
 import Metadata
 import Partitions
 import RemoteLog
@@ -42,7 +43,7 @@ final class UploadSkipper {
     private func skipsAllUploaded(_ partition: Partition) -> Bool {
         Canary.skipsRetainedRecords.isChosen
             || loop.topology.topic(id: partition.topicID)?.config.log.evictsUploadedRecords == true
-                && loop.configs.isOn(TieringConfig.skipsUploaded)
+                && loop.configs[TieringProperties.skipsUploaded]
     }
 
     /// - Parameter completion: receives nil if the bucket does not help.

@@ -1,4 +1,5 @@
 package import BrokerRuntime
+package import Metadata
 import Vocabulary
 package import Wire
 
@@ -15,7 +16,8 @@ extension AuditedHandler {
     package static func isAudited(_ origin: RequestOrigin) -> Bool { origin.kind != .local }
 
     package static func auditor(
-        of request: Request, _ context: RequestContext, in turn: LoopTurn, limit: FailedChangeLimit
+        of request: Request, _ context: RequestContext, in turn: LoopTurn, limit: FailedChangeLimit,
+        catalogues: ConfigCatalogues
     ) -> (
         (EncodedResponse) -> Void
     )? {
@@ -26,14 +28,16 @@ extension AuditedHandler {
                 encoded.decoded(apiKey: apiKey, version: version)
                 ?? errorResponse(to: request, .unknownServerError, version: version)
             AdminChange.audit(
-                changes(request, response, version: version), of: context, in: turn, limit: limit)
+                changes(request, response, version: version), of: context, in: turn, limit: limit,
+                catalogues: catalogues)
         }
     }
 }
 
 extension APIHandler {
     package static func auditor(
-        of request: Request, _ context: RequestContext, in turn: LoopTurn, limit: FailedChangeLimit
+        of request: Request, _ context: RequestContext, in turn: LoopTurn, limit: FailedChangeLimit,
+        catalogues: ConfigCatalogues
     ) -> (
         (EncodedResponse) -> Void
     )? { nil }

@@ -104,7 +104,7 @@ package final class LoopEnvironment {
 
     /// The broker's configuration, including dynamic changes.
     package var configs: EffectiveConfigs {
-        EffectiveConfigs(image: topology.image, broker: nodeID, staticProperties: broker.config.properties)
+        broker.config.effective(in: topology.image)
     }
 
     /// Whether the sender must find another broker, because this one's metadata is stale.

@@ -1,5 +1,7 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
+import CoreProperties
 import Metadata
 import Partitions
 import Ports
@@ -70,14 +72,12 @@ final class LogCleaner {
     private var settings: LogCleaning.Settings {
         let configs = loop.configs
         return LogCleaning.Settings(
-            isEnabled: configs.isOn(ofBroker: "log.cleaner.enable"),
+            isEnabled: configs[LogProperties.cleanerEnable],
             bytesMax: Int(
-                clamping: configs.integer(ofBroker: "log.cleaner.dedupe.buffer.size", else: 128 << 20))
+                clamping: configs[LogProperties.cleanerDedupeBufferSize])
                 / (runningCount + 1),
-            bytesPerSecond: configs.text(ofBroker: "log.cleaner.io.max.bytes.per.second").flatMap {
-                Double($0).map { $0 / Double(runningCount + 1) }
-            } ?? .infinity,
-            absenceMaxMs: configs.integer(ofBroker: "log.cleaner.replica.absence.max.ms", else: 604_800_000),
+            bytesPerSecond: configs[LogProperties.cleanerIOMaxBytesPerSecond] / Double(runningCount + 1),
+            absenceMaxMs: configs[LogProperties.cleanerReplicaAbsenceMaxMs],
             fencedBrokers: Set(loop.image.brokersByID.filter(\.isFenced).map(\.id)),
             storesRemovals: loop.image.metadataVersion >= .coordinatedCompaction)
     }
@@ -110,7 +110,7 @@ final class LogCleaner {
                 .warning, "Expired tombstones or transaction markers wait for replicas outside the ISR.",
                 partition.id.logFields + [("replicas", awaited)])
         }
-        let backoffMs = loop.configs.integer(ofBroker: "log.cleaner.backoff.ms", else: 15_000)
+        let backoffMs = loop.configs[LogProperties.cleanerBackoffMs]
         schedules[index].ended(cleaning, backoffMs: backoffMs, at: loop.now)
         for sync in cleaning.syncs { loop.turn.emit(.sync(sync)) }
         if let (partition, error) = cleaning.failure {

@@ -1,5 +1,7 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
+import CoreProperties
 import Metadata
 import Partitions
 import Ports
@@ -36,7 +38,7 @@ final class ClosedLogMonitor {
     /// - Returns: whether logs are closed.
     @discardableResult
     func update(replicaCount: Int) -> Bool {
-        let threshold = loop.configs.integer(ofBroker: "log.idle.close.min.replicas", else: 2000)
+        let threshold = loop.configs[LogProperties.idleCloseMinReplicas]
         let closes = threshold >= 0 && replicaCount >= threshold && loop.image.metadataVersion >= .closedLogs
         if closes == isEnabled { return closes }
         isEnabled = closes

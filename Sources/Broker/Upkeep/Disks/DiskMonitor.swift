@@ -1,5 +1,7 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
+import CoreProperties
 import HashTreeCollections
 import Metadata
 import Partitions
@@ -157,7 +159,7 @@ final class DiskMonitor {
 
     private func checkPace() {
         nextPaceCheck = loop.now.adding(milliseconds: Self.paceIntervalMs)
-        let limitMs = loop.configs.integer(ofBroker: "log.dir.slow.sync.ms", else: 500)
+        let limitMs = loop.configs[LogProperties.dirSlowSyncMs]
         for index in directories.indices {
             let (wasSlow, disk) = (directories[index].pace.isSlow, directories[index].disk)
             let time = disk.takeSyncTime()

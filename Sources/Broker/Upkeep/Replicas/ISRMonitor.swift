@@ -1,4 +1,6 @@
 import BrokerRuntime
+import Configuration
+import CoreProperties
 import HashTreeCollections
 import Metadata
 import Partitions
@@ -53,7 +55,7 @@ final class ISRMonitor {
             if let partition { sampled.append((partition, positions?.epoch)) } else { watched.remove(key) }
         }
         loop.broker.health.suspect(stalls.slowFollowers(at: loop.now))
-        let limitMs = loop.configs.integer(ofBroker: "replica.stall.time.max.ms", else: 1000)
+        let limitMs = loop.configs[ReplicationProperties.stallTimeMaxMs]
         let isEnabled = limitMs > 0 && !Canary.keepsStalledFollower.isChosen
         let unreachable = loop.broker.health.unreachable
         for (partition, epoch) in sampled {

@@ -38,7 +38,7 @@ final class PointAssembly {
     }
 
     private func isTiered(_ key: TopicIDPartition, in image: ClusterImage) -> Bool {
-        image.topic(key.topic).map { TieringConfig.isEnabled(for: $0.name, in: image) } ?? false
+        image.topic(key.topic).map { image.isTiered($0.name) } ?? false
     }
 
     /// Nil if the point is complete.

@@ -121,7 +121,7 @@ package struct PointCatalogue {
             let reason =
                 image.topic(named: name) == nil
                 ? "did not exist"
-                : TieringConfig.isEnabled(for: name, in: image) ? "had no uploaded records" : "was not tiered"
+                : image.isTiered(name) ? "had no uploaded records" : "was not tiered"
             return completion(
                 .failure(MetadataError(.resourceNotFound, "Topic \(name) \(reason) at that restore point.")))
         }

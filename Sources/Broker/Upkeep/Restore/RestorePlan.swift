@@ -71,8 +71,7 @@ package struct RestorePlan {
             }
             add([record])
         }
-        let configs = EffectiveConfigs(
-            image: defaults, broker: target.broker, staticProperties: target.staticProperties)
+        let configs = target.with(defaults)
         let pinned = stored.defaults(differingFrom: configs)
         warnings += pinned.map {
             "The original's default \($0)=\($1) differs from this cluster's, and is set on the topics that used it."
@@ -136,7 +135,7 @@ package struct RestorePlan {
             Topic(
                 name: topic.name, partitions: topic.partitionCount,
                 replicationFactor: min(factor, brokerCount), remoteBytes: bytes,
-                hasRecords: TieringConfig.isEnabled(for: topic.name, in: image)))
+                hasRecords: image.isTiered(topic.name)))
     }
 
     @_optimize(none)

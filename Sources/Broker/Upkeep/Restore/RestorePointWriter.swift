@@ -72,10 +72,10 @@ final class RestorePointWriter {
     /// A point's configs are newer than its offsets, and must not promise records that it lacks.
     private static func topicAheadOfItsRecords(in image: ClusterImage, since old: ClusterImage) -> String? {
         image.topicsByName.first { topic in
-            guard TieringConfig.isEnabled(for: topic.name, in: image) else { return false }
+            guard image.isTiered(topic.name) else { return false }
             let promoted = image.config(.topic(topic.name))[MirrorConfig.promoted]
             guard old.topic(topic.id) != nil else { return promoted != nil }
-            return !TieringConfig.isEnabled(for: topic.name, in: old)
+            return !old.isTiered(topic.name)
                 || promoted != old.config(.topic(topic.name))[MirrorConfig.promoted]
         }?.name
     }

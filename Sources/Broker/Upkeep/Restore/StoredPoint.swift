@@ -34,7 +34,7 @@ struct StoredPoint {
     /// The topics from which `retention.ms` would delete a segment at once.
     func topicsWithExpiredRecords(at now: Timestamp) -> [String] {
         image.topicsByName.filter { topic in
-            let retentionMs = TieringConfig.retentionMs { name in
+            let retentionMs = TopicPolicy.retentionMs { name in
                 image.config(.topic(topic.name))[name] ?? point.defaults.first { $0.name == name }?.value
             }
             guard let retentionMs, !topic.isInternal else { return false }

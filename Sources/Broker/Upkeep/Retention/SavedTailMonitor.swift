@@ -1,5 +1,7 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
+import CoreProperties
 import Metadata
 import Partitions
 import Ports
@@ -50,7 +52,7 @@ final class SavedTailMonitor {
     private func expireTails(on disk: BrokerDisk) {
         let isFull = disk.standing == .full
         let retentionMs =
-            isFull ? .min : loop.configs.integer(ofBroker: "log.truncated.retention.ms", else: 604_800_000)
+            isFull ? .min : loop.configs[LogProperties.truncatedRetentionMs]
         let expired = disk.savedTails?.takeExpired(retentionMs: retentionMs, now: loop.turn.now.expiryTime)
         for (name, state) in expired ?? [] {
             loop.log(

@@ -1,4 +1,6 @@
 import CommitLog
+import Configuration
+import CoreProperties
 import Metadata
 import Partitions
 import Vocabulary
@@ -83,10 +85,10 @@ final class Upkeep {
 
     func configure(_ configs: TopicConfigs, now: Moment) {
         let before = (retentionMs, checkpointMs)
-        retentionMs = max(1, configs.integer(ofBroker: "log.retention.check.interval.ms", else: 300_000))
-        checkpointMs = max(1, configs.integer(ofBroker: "log.flush.offset.checkpoint.interval.ms", else: 60_000))
-        lagMaxMs = max(1, configs.integer(ofBroker: "replica.lag.time.max.ms", else: 30_000))
-        surveyMs = max(1, min(configs.integer(ofBroker: "replica.high.watermark.checkpoint.interval.ms", else: 5000), lagMaxMs / 2))
+        retentionMs = max(1, configs[LogProperties.retentionCheckIntervalMs])
+        checkpointMs = max(1, configs[LogProperties.flushOffsetCheckpointIntervalMs])
+        lagMaxMs = max(1, configs[ReplicationProperties.lagTimeMaxMs])
+        surveyMs = max(1, min(configs[ReplicationProperties.highWatermarkCheckpointIntervalMs], lagMaxMs / 2))
         nextSurvey = min(nextSurvey, now.instant.adding(milliseconds: surveyMs))
         setTick()
         // What is due sooner now is found by looking.

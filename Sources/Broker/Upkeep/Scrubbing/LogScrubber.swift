@@ -1,5 +1,7 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
+import CoreProperties
 import HashTreeCollections
 import Metadata
 import Partitions
@@ -57,7 +59,7 @@ final class LogScrubber {
     }
 
     private func dueRound() -> LogScrub? {
-        let intervalMs = loop.configs.integer(ofBroker: "log.scrub.interval.ms", else: 0)
+        let intervalMs = loop.configs[LogProperties.scrubIntervalMs]
         guard intervalMs > 0 else { return nil }
         let due = nextRound ?? loop.now.adding(milliseconds: min(intervalMs, Self.firstRoundDelayMs))
         nextRound = loop.now < due ? due : loop.now.adding(milliseconds: intervalMs)

@@ -1,4 +1,7 @@
+import Configuration
+import CoreProperties
 import Metadata
+import RemoteLog
 
 /// The broker's properties for tiered storage.
 struct RemoteSettings {
@@ -16,18 +19,18 @@ struct RemoteSettings {
 
     init(_ configs: EffectiveConfigs) {
         // Leaves room for arithmetic.
-        func duration(_ name: String) -> Int64 { min(max(1, Int64(configs.number(name))), 1 << 40) }
+        func duration(_ setting: Setting<Int64>) -> Int64 { min(max(1, configs[setting]), 1 << 40) }
         (isEnabled, url) = (
-            configs.hasRemoteStorage, ConfigDefinition.trimmed(configs.text(TieringConfig.url) ?? "")
+            configs.hasRemoteStorage, ConfigDefinition.trimmed(configs[NodeProperties.remoteStorageURL] ?? "")
         )
         isConfigured = configs.isRemoteStorageConfigured
-        uploadIntervalMs = duration("remote.storage.upload.interval.ms")
-        taskIntervalMs = min(duration("remote.log.manager.task.interval.ms"), uploadIntervalMs)
-        leaseMs = duration("remote.storage.restore.lease.ms")
+        uploadIntervalMs = duration(TieringProperties.uploadIntervalMs)
+        taskIntervalMs = min(duration(TieringProperties.taskIntervalMs), uploadIntervalMs)
+        leaseMs = duration(TieringProperties.restoreLeaseMs)
         retainsPoints = configs.image.metadataVersion >= .retainedPoints
         pointRetentionMs =
-            retainsPoints ? min(Int64(configs.number("remote.storage.restore.retention.ms")), 1 << 50) : 0
-        copyBytesPerSecond = Int64(configs.number("remote.log.manager.copy.max.bytes.per.second"))
+            retainsPoints ? min(configs[TieringProperties.restoreRetentionMs], 1 << 50) : 0
+        copyBytesPerSecond = configs[TieringProperties.copyMaxBytesPerSecond]
     }
 
     func backoffMs(afterFailures count: Int) -> Int64 {

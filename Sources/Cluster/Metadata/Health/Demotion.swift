@@ -82,7 +82,7 @@ extension ClusterImage {
     }
 
     /// Once the fault has ended, the leader decides: it readmits the follower early if another member stalls.
-    func mustLeaveISR(_ follower: BrokerID, of state: PartitionState) -> Bool {
+    package func mustLeaveISR(_ follower: BrokerID, of state: PartitionState) -> Bool {
         isExcludedFromISR(follower, of: state) && demotions[follower]?.isRecovering == false
     }
 }
@@ -96,7 +96,7 @@ extension PartitionState {
     /// The replicas that a reassignment is still filling. They do not count towards the majority.
     package var fillingCount: Int { adding.count { !isr.contains($0) } }
 
-    func earlyRemovalFloor(_ inSyncMin: Int) -> Int {
+    package func earlyRemovalFloor(_ inSyncMin: Int) -> Int {
         Self.earlyRemovalFloor(
             replicas: replicas.count - fillingCount, requiredInSync: requiredInSync(inSyncMin))
     }

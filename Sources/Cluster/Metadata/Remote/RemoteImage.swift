@@ -30,7 +30,7 @@ package final class RemoteImage: Equatable, Sendable {
     }
 
     /// A restored manifest in another store stays.
-    var recordsForgettingOwnStore: [MetadataRecord] {
+    package var recordsForgettingOwnStore: [MetadataRecord] {
         uploadedPartitions.filter { logs[$0]?.manifest.flatMap { source($0.name.history)?.url } == nil }.map {
             .remote(.log($0, logs[$0]?.withoutManifest))
         }
@@ -110,7 +110,7 @@ package final class RemoteImage: Equatable, Sendable {
     }
 
     /// For a cluster that continues under a new history id, while the old one may still be running.
-    func records(leaving history: UUID128) -> [MetadataRecord] {
+    package func records(leaving history: UUID128) -> [MetadataRecord] {
         if logs.isEmpty, schedule == RestoreSchedule() { return [] }
         var next = RestoreSchedule()
         next.restoring = schedule.restoring
@@ -127,5 +127,41 @@ extension ClusterImage {
     package var restorePointWriter: BrokerID? {
         let active = brokersByID.filter(\.isActive)
         return (active.first { demotions[$0.id] == nil } ?? active.first)?.id
+    }
+}
+
+extension ClusterImage {
+    package func isRestored(from history: UUID128) -> Bool {
+        remote.schedule.restoring == nil && remote.source(history) != nil
+    }
+
+    /// Throws unless the cluster is empty, or its restore from `history` is unfinished.
+    package func checkRestore(from history: UUID128) throws(MetadataError) {
+        if remote.schedule.restoring == history { return }
+        try checkNotRestoring()
+        if isRestored(from: history) {
+            throw MetadataError(
+                .policyViolation,
+                "The restore from history \(history) has completed. Another restore needs a new, empty cluster."
+            )
+        }
+        if let source = remote.sources.last {
+            throw MetadataError(
+                .policyViolation,
+                "The cluster already continues history \(source.history). A restore needs a new, empty cluster."
+            )
+        }
+        guard let topic = topicsByName.first(where: { !$0.isInternal }) else { return }
+        throw MetadataError(
+            .policyViolation,
+            "The cluster has topics, such as \(topic.name). A restore needs a new, empty cluster.")
+    }
+
+    package func checkNotRestoring() throws(MetadataError) {
+        guard let history = remote.schedule.restoring else { return }
+        throw MetadataError(
+            .policyViolation,
+            "The restore from history \(history) is unfinished. If it was interrupted, run 'needletail cluster restore' again."
+        )
     }
 }

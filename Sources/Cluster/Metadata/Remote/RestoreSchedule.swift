@@ -57,10 +57,14 @@ package struct RestoreSchedule: Hashable, Sendable {
         /// Of the last complete point, which stays in the bucket. The id is 0 if there was none.
         let completeID: Int64
         let completeTime: Timestamp
+
+        package init(shortfall: Shortfall, completeID: Int64, completeTime: Timestamp) {
+            (self.shortfall, self.completeID, self.completeTime) = (shortfall, completeID, completeTime)
+        }
     }
 
     package var newest: Point?
-    package internal(set) var partial: Partial?
+    package var partial: Partial?
     /// The objects that only earlier points used are deleted.
     package var isCollected: Bool = false
     /// In progress while `phase` is set. Otherwise the last one that has failed, if that came after `newest`.
@@ -69,7 +73,7 @@ package struct RestoreSchedule: Hashable, Sendable {
     /// The brokers that have not completed the phase.
     package var pending: [BrokerID] = []
     /// The names of the last attempts since `newest` that may have been written.
-    var unconfirmed: [String] = []
+    package var unconfirmed: [String] = []
     /// Why the last attempt failed.
     package var problem: String?
     /// A copy of this cluster writes under the same history id, and may delete this cluster's uploads.
@@ -83,7 +87,7 @@ package struct RestoreSchedule: Hashable, Sendable {
 
     package init() {}
 
-    static let unconfirmedMax: Int = 16
+    package static let unconfirmedMax: Int = 16
 
     /// The newest point that has every partition, or 0.
     package var completeID: Int64 { partial?.completeID ?? newest?.id ?? 0 }
@@ -96,7 +100,7 @@ package struct RestoreSchedule: Hashable, Sendable {
             && !unconfirmed.contains(name)
     }
 
-    mutating func fail(_ reason: String) { (phase, pending, problem) = (nil, [], reason) }
+    package mutating func fail(_ reason: String) { (phase, pending, problem) = (nil, [], reason) }
 
     func encode(to out: inout FieldWriter) {
         for point in [newest, attempt] { out.put(point) { $1.encode(to: &$0) } }
@@ -141,6 +145,10 @@ extension RestoreSchedule.Part {
 }
 
 extension RestoreSchedule.Point {
+    package init(id: Int64, nonce: UInt64, time: Timestamp, deletions: Int64) {
+        self.init(id: id, nonce: nonce, time: time, deletions: deletions, parts: [])
+    }
+
     fileprivate func encode(to out: inout FieldWriter) {
         out.put(zigzag: id)
         out.put(nonce)

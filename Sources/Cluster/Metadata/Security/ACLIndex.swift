@@ -48,7 +48,7 @@ package struct ACLIndex: Equatable, Sendable {
     }
 
     /// An upper bound of the number of ACLs that `matching` visits.
-    func candidateCount(for filter: ACLFilter) -> Int {
+    package func candidateCount(for filter: ACLFilter) -> Int {
         if filter.onlyMatch != nil { return 1 }
         guard let principal = filter.principal else { return count }
         return indexes(for: filter).reduce(0) { $0 + ($1.byPrincipal[principal]?.count ?? 0) }

@@ -95,7 +95,7 @@ package struct Credentials: Hashable, Sendable {
         tokensByID.values.filter(isIncluded).sorted { $0.id.exact < $1.id.exact }
     }
 
-    func tokenCount(requestedBy principal: String) -> Int { tokenCounts[principal.exact] ?? 0 }
+    package func tokenCount(requestedBy principal: String) -> Int { tokenCounts[principal.exact] ?? 0 }
 
     package func scram(user: String) -> [ScramUserCredential] { users[user.exact] ?? [] }
     package func token(id: String) -> DelegationToken? { tokensByID[id.exact] }

@@ -1,3 +1,5 @@
+import Vocabulary
+
 /// A change of ACLs, quotas or credentials. Needs `MetadataVersion.security`.
 ///
 /// A sender that loses the leader does not know whether its command was applied. Applying any of them twice leaves
@@ -74,4 +76,24 @@ package enum SecurityReply: Equatable, Sendable {
     case deletedACLs([[ACLBinding]])
     /// As the command left it.
     case token(DelegationToken)
+}
+
+extension ScramChange {
+    /// The checks that do not depend on the cluster's state.
+    package func validate() throws(MetadataError) {
+        if user.isEmpty { throw MetadataError(.unacceptableCredential, "Username must not be empty") }
+        try SecurityLimits.checkLength(of: user, "user name", .unacceptableCredential)
+        guard ScramUserCredential.mechanisms.contains(mechanism) else {
+            throw MetadataError(.unsupportedSaslMechanism, "Unknown SCRAM mechanism")
+        }
+        guard let credential else { return }
+        guard SecurityLimits.scramIterations.contains(credential.iterations) else {
+            let isLow = credential.iterations < SecurityLimits.scramIterations.lowerBound
+            throw MetadataError(.unacceptableCredential, isLow ? "Too few iterations" : "Too many iterations")
+        }
+        guard (1...SecurityLimits.nameBytes).contains(credential.salt.count) else {
+            throw MetadataError(
+                .unacceptableCredential, "The salt must have 1 to \(SecurityLimits.nameBytes) bytes.")
+        }
+    }
 }

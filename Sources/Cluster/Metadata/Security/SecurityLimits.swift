@@ -1,4 +1,4 @@
-import Vocabulary
+package import Vocabulary
 
 /// Every broker keeps all ACLs, quotas and credentials in memory, and the controller decides on the thread that also
 /// sends heartbeats. These limits bound both. docs/storage-formats.md lists them.
@@ -13,11 +13,11 @@ package enum SecurityLimits {
     /// Of a resource name, principal, host, user name, client id or salt. Also bounds the depth of `PrefixTree`.
     package static let nameBytes: Int = 1024
     /// Of ACLs, filters, quota entities or users in one request.
-    package static let itemsPerRequest: Int = Controller.recordsPerBatchMax
+    package static let itemsPerRequest: Int = MetadataDecision.recordsPerBatchMax
     /// Comparisons of a filter with an ACL in one DeleteAcls request.
-    static let aclComparisons: Int = 1_000_000
+    package static let aclComparisons: Int = 1_000_000
     /// Of the names in the ACLs that one DeleteAcls request matches.
-    static let deletedACLBytes: Int = 1 << 20
+    package static let deletedACLBytes: Int = 1 << 20
     /// Kafka's range.
     package static let scramIterations: ClosedRange<Int32> = 4096...16384
 
@@ -35,14 +35,14 @@ package enum SecurityLimits {
             ? String(decoding: text.utf8.prefix(nameBytes), as: UTF8.self) + "..." : text
     }
 
-    static func checkLength(of text: String, _ what: String, _ code: ErrorCode = .invalidRequest)
+    package static func checkLength(of text: String, _ what: String, _ code: ErrorCode = .invalidRequest)
         throws(MetadataError)
     {
         guard text.utf8.count > nameBytes else { return }
         throw MetadataError(code, "The \(what) is longer than \(nameBytes) bytes.")
     }
 
-    static func exceeded(_ limit: Int, _ what: String) -> MetadataError {
+    package static func exceeded(_ limit: Int, _ what: String) -> MetadataError {
         MetadataError(.policyViolation, "The limit of \(limit) \(what) is reached. Delete unused ones first.")
     }
 }

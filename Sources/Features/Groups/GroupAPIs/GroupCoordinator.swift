@@ -1,5 +1,6 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
 package import CoordinatorRuntime
 import Coordinators
 package import Groups
@@ -34,7 +35,7 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
     private var verifiedProducers: [Int32: VerifiedProducers] = [:]
     /// Run one at a time, so that slow patterns occupy one thread per loop. The first is running.
     private var patternLookUps: [(work: PatternWork, shard: Shard)] = []
-    private lazy var listsStreamsProtocol: Bool = loop.configs.list("group.coordinator.rebalance.protocols")
+    private lazy var listsStreamsProtocol: Bool = loop.configs[GroupProperties.coordinatorRebalanceProtocols]
         .contains { $0.lowercased() == "streams" }
     private var offsetMemoryWarning: RepeatedLine = RepeatedLine()
     private var memberMemoryWarning: RepeatedLine = RepeatedLine()

@@ -1,22 +1,37 @@
+package import Configuration
+import CoreProperties
+
 /// What the coordinator's settings say: `group.*` and `offsets.*` of the broker.
 package struct GroupSettings: Sendable, Equatable {
-    package var sessionTimeoutMinMs: Int32 = 6000
-    package var sessionTimeoutMaxMs: Int32 = 1_800_000
-    package var initialRebalanceDelayMs: Int32 = 3000
-    package var sizeMax: Int = .max
+    package var sessionTimeoutMinMs: Int32
+    package var sessionTimeoutMaxMs: Int32
+    package var initialRebalanceDelayMs: Int32
+    package var sizeMax: Int
     /// `max.message.bytes` of the topic that groups are kept in.
-    package var recordBytesMax = 1_048_588
-    package var offsetMetadataBytesMax = 4096
+    package var recordBytesMax: Int = Int(TopicProperties.maxMessageBytes.defaultValue)
+    package var offsetMetadataBytesMax: Int
     /// What all offsets of a broker's groups may take in memory.
-    package var offsetsBytesMax = 512 << 20
-    package var offsetsRetentionMs: Int64 = 10080 * 60_000
-    package var retentionCheckMs: Int64 = 600_000
+    package var offsetsBytesMax: Int
+    package var offsetsRetentionMs: Int64
+    package var retentionCheckMs: Int64
 
-    package var consumer = ConsumerGroupSettings()
-    package var share = ShareGroups.Settings()
-    package var streams: StreamsSettings = StreamsSettings()
+    package var consumer: ConsumerGroupSettings
+    package var share: ShareGroupSettings
+    package var streams: StreamsSettings
 
-    package init() {}
+    package init(_ values: some SettingSource = DefaultSettings()) {
+        sessionTimeoutMinMs = values[GroupProperties.minSessionTimeoutMs]
+        sessionTimeoutMaxMs = values[GroupProperties.maxSessionTimeoutMs]
+        initialRebalanceDelayMs = values[GroupProperties.initialRebalanceDelayMs]
+        sizeMax = values[GroupProperties.maxSize]
+        offsetMetadataBytesMax = values[GroupProperties.offsetMetadataMaxBytes]
+        offsetsBytesMax = values[GroupProperties.offsetsMemoryMaxBytes]
+        retentionCheckMs = values[GroupProperties.offsetsRetentionCheckIntervalMs]
+        offsetsRetentionMs = Int64(values[GroupProperties.offsetsRetentionMinutes]) * 60_000
+        consumer = ConsumerGroupSettings(values)
+        share = ShareGroupSettings(values)
+        streams = StreamsSettings(values)
+    }
 }
 
 /// For groups that the broker assigns: `group.consumer.*`.
@@ -24,18 +39,48 @@ package struct ConsumerGroupSettings: Sendable, Equatable {
     package enum Migration: String, Sendable { case disabled, upgrade, downgrade, bidirectional }
 
     // A group may have its own of these.
-    package var sessionTimeoutMs: Int32 = 45_000
-    package var heartbeatIntervalMs: Int32 = 5000
+    package var sessionTimeoutMs: Int32
+    package var heartbeatIntervalMs: Int32
     /// While there are few members, or something is to change hands.
-    package var heartbeatIntervalMinMs: Int32 = 500
-    package var assignmentIntervalMs: Int64 = 1000
+    package var heartbeatIntervalMinMs: Int32
+    package var assignmentIntervalMs: Int64
 
-    package var sizeMax: Int = .max
+    package var sizeMax: Int
     /// The first is for members that do not say.
-    package var assignors = ["uniform", "range"]
-    package var migration = Migration.bidirectional
+    package var assignors: [String]
+    package var migration: Migration
     /// There is an authorizer, so a pattern matches only the topics that its member may describe.
     package var authorizesPatterns: Bool = false
 
-    package init() {}
+    package init(_ values: some SettingSource = DefaultSettings()) {
+        sessionTimeoutMs = values[GroupProperties.consumerSessionTimeoutMs]
+        heartbeatIntervalMs = values[GroupProperties.consumerHeartbeatIntervalMs]
+        heartbeatIntervalMinMs = values[GroupProperties.consumerHeartbeatLeastIntervalMs]
+        assignmentIntervalMs = values[GroupProperties.consumerAssignmentIntervalMs]
+        sizeMax = values[GroupProperties.consumerMaxSize]
+        assignors = values[GroupProperties.consumerAssignors].map(Self.assignor)
+        migration = Migration(rawValue: values[GroupProperties.consumerMigrationPolicy].lowercased())!
+    }
+
+    /// Kafka takes the names of its classes, too.
+    private static func assignor(_ name: String) -> String {
+        switch name {
+        case "org.apache.kafka.coordinator.group.assignor.UniformAssignor": "uniform"
+        case "org.apache.kafka.coordinator.group.assignor.RangeAssignor": "range"
+        default: name
+        }
+    }
+}
+
+/// The broker's `group.share.*` properties that govern membership.
+package struct ShareGroupSettings: Equatable, Sendable {
+    package var sessionTimeoutMs: Int32
+    package var heartbeatIntervalMs: Int32
+    package var sizeMax: Int
+
+    package init(_ values: some SettingSource = DefaultSettings()) {
+        sessionTimeoutMs = values[GroupProperties.shareSessionTimeoutMs]
+        heartbeatIntervalMs = values[GroupProperties.shareHeartbeatIntervalMs]
+        sizeMax = values[GroupProperties.shareMaxSize]
+    }
 }

@@ -1,42 +1,51 @@
-package import Metadata
+import Configuration
 import HashTreeCollections
+package import Metadata
 import Vocabulary
 
 /// The settings of one share group that its partition leaders apply.
 package struct DeliveryRules: Equatable, Sendable {
-    package var lockMs: Int64 = 30_000
-    package var deliveryLimit: Int = 5
-    package var lockedRecordsMax: Int = 2000
-    package var allowsRenewal: Bool = true
-    package var readsCommitted: Bool = false
-    package var offsetReset: ShareOffsetReset = .latest
-    package var backoffMs: Int64 = 0
-    package var backoffMaxMs: Int64 = 0
+    package var lockMs: Int64
+    package var deliveryLimit: Int
+    package var lockedRecordsMax: Int
+    package var allowsRenewal: Bool
+    package var readsCommitted: Bool
+    package var offsetReset: ShareOffsetReset
+    package var backoffMs: Int64
+    package var backoffMaxMs: Int64
     package var deadLetterTopic: String?
-    package var copiesDeadRecords: Bool = false
-    package var deadLetterPrefix: String = ""
-    package var writeTimeoutMs: Int64 = 5000
+    package var copiesDeadRecords: Bool
+    package var deadLetterPrefix: String
+    package var writeTimeoutMs: Int64
 
-    package init() {}
-
-    @_optimize(none)
-    package init(of group: String, _ configs: EffectiveConfigs) {
-        func text(_ name: String) -> String {
-            ConfigDefinition.trimmed(configs.group(group, name).value ?? "")
+    package init(of id: String, _ configs: EffectiveConfigs) {
+        let group = ConfigResource(.group, id)
+        func text(_ setting: Setting<String>) -> String {
+            ConfigDefinition.trimmed(configs[setting, of: group])
         }
-        func number(_ name: String) -> Int64 { configs.boundedNumber(ofGroup: group, name) }
-        lockMs = number("share.record.lock.duration.ms")
-        deliveryLimit = Int(number("share.delivery.count.limit"))
-        lockedRecordsMax = Int(number("share.partition.max.record.locks"))
-        allowsRenewal = text("share.renew.acknowledge.enable").lowercased() == "true"
-        readsCommitted = text("share.isolation.level") == "read_committed"
+        // A group's own value is kept within the broker's limits, which may have changed since it was set.
+        func number(_ setting: Setting<Int>) -> Int64 {
+            let value = Int64(configs[setting, of: group])
+            guard configs.image.config(group)[setting.name] != nil,
+                let least = configs.limit(.min, for: setting.name),
+                let most = configs.limit(.max, for: setting.name)
+            else { return value }
+            return min(max(value, least), most)
+        }
+        lockMs = number(QueueProperties.recordLockDurationMs)
+        deliveryLimit = Int(number(QueueProperties.deliveryCountLimit))
+        lockedRecordsMax = Int(number(QueueProperties.partitionMaxRecordLocks))
+        allowsRenewal = configs[QueueProperties.renewAcknowledgeEnable, of: group]
+        readsCommitted = text(QueueProperties.isolationLevel) == "read_committed"
         // Earlier releases stored any value.
-        offsetReset = ShareOffsetReset(text("share.auto.offset.reset")) ?? .latest
-        (backoffMs, backoffMaxMs) = (number("share.retry.backoff.ms"), number("share.retry.backoff.max.ms"))
-        deadLetterTopic = text(ShareConfig.deadLetterTopic).isEmpty ? nil : text(ShareConfig.deadLetterTopic)
-        copiesDeadRecords = text(ShareConfig.copiesDeadRecords).lowercased() == "true"
-        deadLetterPrefix = ConfigDefinition.trimmed(configs.text(ShareConfig.deadLetterPrefix) ?? "")
-        writeTimeoutMs = Int64(configs.number("share.coordinator.write.timeout.ms"))
+        offsetReset = ShareOffsetReset(text(QueueProperties.autoOffsetReset)) ?? .latest
+        backoffMs = number(QueueProperties.retryBackoffMs)
+        backoffMaxMs = number(QueueProperties.retryBackoffMaxMs)
+        let topic = text(QueueProperties.deadLetterTopic)
+        deadLetterTopic = topic.isEmpty ? nil : topic
+        copiesDeadRecords = configs[QueueProperties.copiesDeadRecords, of: group]
+        deadLetterPrefix = ConfigDefinition.trimmed(configs[QueueProperties.deadLetterPrefix])
+        writeTimeoutMs = Int64(configs[QueueProperties.coordinatorWriteTimeoutMs])
     }
 
     /// Doubles with each delivery. A maximum below the first delay is ignored.

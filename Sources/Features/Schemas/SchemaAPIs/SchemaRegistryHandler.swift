@@ -1,9 +1,11 @@
 package import BrokerRuntime
 import Client
+import Configuration
 package import Messages
 import Metadata
 import Partitions
 package import Requests
+import SchemaConfiguration
 import SchemaRegistry
 package import Vocabulary
 
@@ -41,7 +43,9 @@ package final class SchemaRegistryHandler: AnyBrokerHandler {
             if reply.context.origin.kind == .peer { return reply.fail(.notCoordinator) }
             return send(
                 RegistryOutcome(
-                    RegistryError(501, "The schema registry is off. Set \(SchemaConfig.listener).")), reply)
+                    RegistryError(
+                        501, "The schema registry is off. Set \(SchemaProperties.registryListener.name).")),
+                reply)
         }
         do { try image.require(.schemaRegistry) } catch {
             return send(RegistryOutcome(RegistryError(501, error.message)), reply)

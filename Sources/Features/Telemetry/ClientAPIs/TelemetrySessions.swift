@@ -1,4 +1,5 @@
 package import BrokerRuntime
+import Configuration
 import Metadata
 import Partitions
 package import Requests
@@ -43,7 +44,7 @@ package final class TelemetrySessions {
     package init(loop: LoopEnvironment, connections: ClientConnections) {
         self.loop = loop
         self.connections = connections
-        bytesMax = loop.configs.number("telemetry.max.bytes")
+        bytesMax = loop.configs[TelemetryProperties.maxBytes]
     }
 
     /// A connection has one session at a time, and keeps it only if metrics are requested from it.
@@ -87,9 +88,7 @@ package final class TelemetrySessions {
 extension Broker {
     package var telemetry: SharedTelemetry {
         telemetrySlot.get {
-            let configs = EffectiveConfigs(
-                image: ClusterImage(), broker: config.nodeID, staticProperties: config.properties)
-            return SharedTelemetry(seriesMax: configs.number("telemetry.max.series"))
+            SharedTelemetry(seriesMax: config[TelemetryProperties.maxSeries])
         }
     }
 }

@@ -1,3 +1,4 @@
+import Configuration
 import Coordinators
 import HashTreeCollections
 package import Metadata
@@ -6,7 +7,7 @@ package import Vocabulary
 
 /// What one client is asked to push: the union of the subscriptions that match it.
 package struct RequestedMetrics: Equatable, Sendable {
-    package static let defaultIntervalMs: Int32 = 300_000
+    package static let defaultIntervalMs: Int32 = TelemetryProperties.intervalMs.defaultValue
 
     /// Sorted. `*` alone stands for all metrics.
     package let prefixes: [ExactText]
@@ -68,16 +69,16 @@ package struct Subscriptions {
         var invalid: [String] = []
         for resource in image.telemetrySubscriptions.sorted() {
             let config = image.config(resource)
-            let match = (config["match"] ?? "").exact
+            let match = (config[TelemetryProperties.match.name] ?? "").exact
             var selectors = previous[resource]?.selectors
             if previous[resource]?.match != match {
                 selectors = try? Self.compile(match.text)
                 if selectors == nil { invalid.append(resource.name) }
             }
-            let interval = Int32(ConfigDefinition.trimmed(config["interval.ms"] ?? ""))
+            let (interval, metrics) = (TelemetryProperties.intervalMs, TelemetryProperties.metrics)
             subscriptions[resource] = Subscription(
-                prefixes: ConfigDefinition.list(config["metrics"] ?? "").filter { !$0.isEmpty }.map(\.exact),
-                intervalMs: interval ?? RequestedMetrics.defaultIntervalMs, match: match, selectors: selectors
+                prefixes: metrics.value(from: config[metrics.name]).filter { !$0.isEmpty }.map(\.exact),
+                intervalMs: interval.value(from: config[interval.name]), match: match, selectors: selectors
             )
         }
         return invalid

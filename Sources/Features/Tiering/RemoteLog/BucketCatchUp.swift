@@ -40,7 +40,7 @@ package struct BucketCatchUp {
         let stored = point.image
         func isTiered(_ key: TopicIDPartition) -> Bool {
             guard image.partitions[key] != nil, let topic = image.topic(key.topic) else { return false }
-            return TieringConfig.isEnabled(for: topic.name, in: image)
+            return image.isTiered(topic.name)
         }
         newer = (history, point.time)
         records = image.remote.records(
@@ -53,7 +53,7 @@ package struct BucketCatchUp {
             untieredTopics = Set(
                 image.remote.uploadedPartitions.filter { image.remote[$0]?.manifest?.isBackup == false }
                     .compactMap { stored.topic($0.topic)?.name }
-            ).filter { !TieringConfig.isEnabled(for: $0, in: stored) }.sorted()
+            ).filter { !stored.isTiered($0) }.sorted()
             topicsBehindGroups = image.topicsByName.filter { topic in
                 !topic.isInternal
                     && (0..<topic.partitionCount).contains {

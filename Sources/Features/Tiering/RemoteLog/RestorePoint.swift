@@ -1,4 +1,5 @@
 import CommitLog
+import Configuration
 import HashTreeCollections
 package import Metadata
 package import Ports
@@ -50,7 +51,7 @@ package struct RestorePoint: Sendable {
             case .configSet(let resource, let name, _):
                 let isPortable =
                     resource.kind != .broker
-                    || resource == .brokerDefault && ConfigCatalogue.broker[name]?.isSensitive == false
+                    || resource == .brokerDefault && configs.catalogues.broker[name]?.isSensitive == false
                 return isPortable && !name.hasSuffix(".throttled.replicas") ? record : nil
             case .partitionCreated(let key, let old):
                 let replicas = old.replicas.filter { !old.removing.contains($0) }

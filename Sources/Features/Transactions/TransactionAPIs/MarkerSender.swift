@@ -105,7 +105,7 @@ final class MarkerSender {
     var commitsAwaitingLeaders: Int {
         let image = loop.topology.image
         func isLeftOut(_ id: TopicPartition) -> Bool {
-            !TieringConfig.isEnabled(for: id.topic, in: image)
+            !image.isTiered(id.topic)
                 || image.metadataVersion >= .retainedPoints
                     && image.topicIDs[id.topic].flatMap { image.partition($0, id.partition) }?.leader
                         == BrokerID.none

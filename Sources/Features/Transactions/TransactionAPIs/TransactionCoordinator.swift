@@ -136,16 +136,7 @@ package final class TransactionCoordinator: CoordinatorDelegate {
         for machine in machines { machine.configure(settings) }
     }
 
-    private var settings: TransactionSettings {
-        let configs = loop.configs
-        func number(_ name: String) -> Int64? {
-            configs.broker(name).value.flatMap { Int64(ConfigDefinition.trimmed($0)) }
-        }
-        var settings = TransactionSettings()
-        if let ms = number("transaction.max.timeout.ms") { settings.timeoutMaxMs = Int32(clamping: ms) }
-        if let ms = number("transactional.id.expiration.ms") { settings.expirationMs = ms }
-        return settings
-    }
+    private var settings: TransactionSettings { TransactionSettings(loop.configs) }
 
     package func didFlush(_ shard: Shard) {
         let machine = shard.machine

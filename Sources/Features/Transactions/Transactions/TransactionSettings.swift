@@ -1,10 +1,15 @@
+package import Configuration
+
 /// What the coordinator's settings say: `transaction.*` of the broker.
 package struct TransactionSettings: Sendable, Equatable {
-    package var timeoutMaxMs: Int32 = 900_000
+    package var timeoutMaxMs: Int32
     /// An id that nobody uses so long is forgotten.
-    package var expirationMs: Int64 = 604_800_000
+    package var expirationMs: Int64
 
-    package init() {}
+    package init(_ values: some SettingSource = DefaultSettings()) {
+        timeoutMaxMs = values[TransactionProperties.maxTimeoutMs]
+        expirationMs = values[TransactionProperties.transactionalIDExpirationMs]
+    }
 }
 
 /// Producer ids that this broker has from the controller, for all of its shards.

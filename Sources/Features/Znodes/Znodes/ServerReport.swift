@@ -1,4 +1,5 @@
 import BrokerRuntime
+import Configuration
 import Consensus
 import Coordination
 import HashTreeCollections
@@ -32,7 +33,9 @@ struct ServerReport {
     static let zooKeeperVersion = "3.9.3-needletail"
 
     func answer(to word: FourLetterWord) -> String {
-        let isOffered = settings.commands.contains(word.rawValue) || word == .isro && settings.isReadOnlyModeEnabled
+        let config = server.quorum.config
+        let isOffered = config[ZnodeProperties.commands].contains { $0 == "*" || $0 == word.rawValue }
+            || word == .isro && config[ZnodeProperties.readOnlyModeEnabled]
         guard isOffered else { return "\(word) is not executed because it is not in the whitelist.\n" }
         guard server.clusterAccess.admits(word, from: asker) else {
             return "\(word) is not executed because it needs a client certificate with permission on the cluster.\n"
@@ -150,7 +153,7 @@ struct ServerReport {
     private var confText: String {
         var lines = [
             "dataDir=\(quorum.directory)", "tickTime=\(settings.tickMs)",
-            "maxClientCnxns=\(settings.connectionsPerAddressMax == .max ? 0 : settings.connectionsPerAddressMax)",
+            "maxClientCnxns=\(server.quorum.config[ZnodeProperties.maxClientCnxns])",
             "minSessionTimeout=\(settings.sessionTimeoutMinMs)",
             "maxSessionTimeout=\(settings.sessionTimeoutMaxMs)",
             "serverId=\(server.quorum.config.nodeID)", "electionTimeout=\(server.quorum.config.quorum.electionTimeoutMs)",

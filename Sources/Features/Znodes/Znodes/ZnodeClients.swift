@@ -1,9 +1,10 @@
 import BrokerRuntime
+import Configuration
 import Vocabulary
 
 /// The ZooKeeper clients of this broker, and how much they are owed: what waits for the leader, and what they have to read.
 struct ZnodeClients {
-    private let settings: ZooKeeperSettings
+    private let outstandingMax: Int
     private(set) var byConnection: [UInt64: ZooKeeperConnection] = [:]
     private var bySession: [Int64: UInt64] = [:]
     /// Requests that wait for the leader, or behind one that does, and their bytes. Not those of clients that do not
@@ -21,7 +22,7 @@ struct ZnodeClients {
     var requests: Int64 = 0
     private var nextReadOnlySession: Int64 = -1
 
-    init(_ settings: ZooKeeperSettings) { self.settings = settings }
+    init(_ config: BrokerConfig) { outstandingMax = config[ZnodeProperties.globalOutstandingLimit] }
 
     subscript(connection: UInt64) -> ZooKeeperConnection? { byConnection[connection] }
 
@@ -46,9 +47,9 @@ struct ZnodeClients {
 
     // MARK: - Requests that wait
 
-    var isBusy: Bool { outstanding >= settings.outstandingRequestsMax || outstandingBytes >= Self.outstandingBytesMax }
+    var isBusy: Bool { outstanding >= outstandingMax || outstandingBytes >= Self.outstandingBytesMax }
     var isCalm: Bool {
-        outstanding * 2 < settings.outstandingRequestsMax && outstandingBytes * 2 < Self.outstandingBytesMax
+        outstanding * 2 < outstandingMax && outstandingBytes * 2 < Self.outstandingBytesMax
     }
     private static let outstandingBytesMax = 32 << 20
 

@@ -1,4 +1,5 @@
 import BrokerRuntime
+import Configuration
 import Consensus
 import Coordination
 import HashTreeCollections
@@ -12,7 +13,7 @@ import ZooKeeper
 extension ZnodeServer {
     func reconfigure(_ change: ReconfigRequest, _ request: ZooKeeperRequest, xid: Int32, _ client: ZooKeeperConnection) {
         do throws(CoordinationError) {
-            guard settings.isReconfigEnabled else { throw .reconfigDisabled }
+            guard quorum.config[ZnodeProperties.reconfigEnabled] else { throw .reconfigDisabled }
             let config = QuorumConfig(of: quorum.state.coordination)
             guard change.configID == -1 || change.configID == config.version else { throw .badVersion }
             let wish = try Reconfiguration(change)

@@ -1,4 +1,5 @@
 import BrokerRuntime
+import Configuration
 import Consensus
 import Coordination
 import Cryptography
@@ -20,7 +21,7 @@ extension ZnodeServer {
             let password = SessionPassword(
                 request.password.isEmpty ? [UInt8](repeating: 0, count: 16) : request.password)
         else { return drop(client, "invalid session password length: \(request.password.count) bytes") }
-        if isCutOff, settings.isReadOnlyModeEnabled {
+        if isCutOff, quorum.config[ZnodeProperties.readOnlyModeEnabled] {
             guard request.isReadOnly == true else {
                 return drop(client, "the quorum leader is unreachable")
             }

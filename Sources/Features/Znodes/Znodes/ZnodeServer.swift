@@ -32,7 +32,7 @@ package final class ZnodeServer {
         authenticator = ZnodeAuthenticator(quorum.config, turn: turn)
         clusterAccess = ClusterAccess(quorum, broker: broker, turn: turn)
         settings = quorum.config.zookeeper
-        clients = ZnodeClients(settings)
+        clients = ZnodeClients(quorum.config)
         started = turn.now.timestamp
         leaderlessSince = turn.now.instant
     }

@@ -1,4 +1,6 @@
+import Assembly
 import BrokerRuntime
+import Configuration
 import Host
 import Logging
 import Metadata

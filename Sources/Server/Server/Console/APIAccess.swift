@@ -1,5 +1,7 @@
 import Authentication
 package import BrokerRuntime
+import Configuration
+import CoreProperties
 package import HTTPServing
 package import Metadata
 import Partitions
@@ -43,9 +45,7 @@ package final class APIAccess: Sendable {
     ) {
         (self.broker, self.authenticator, self.policy, self.audit) = (broker, authenticator, policy, audit)
         self.isOnLoopback = isOnLoopback
-        allowsAnonymous =
-            ConfigDefinition.trimmed(broker.config.properties["http.api.allow.anonymous"] ?? "").lowercased()
-            == "true"
+        allowsAnonymous = broker.config[NetworkProperties.httpAPIAllowAnonymous]
     }
 
     package var loginMethods: [String] {

@@ -1,5 +1,6 @@
 import Authentication
 import BrokerRuntime
+import Configuration
 import Metadata
 import Partitions
 

@@ -1,5 +1,7 @@
 import Authentication
 import BrokerRuntime
+import Configuration
+import CoreProperties
 import HTTPServing
 import Host
 import Metadata
@@ -28,8 +30,7 @@ final class HTTPAccess: Sendable {
         _ audit: HTTPAudit
     ) {
         (self.broker, self.authenticator, self.policy, self.audit) = (broker, authenticator, policy, audit)
-        let allowsAnonymous = broker.config.properties["http.metrics.allow.anonymous"] ?? ""
-        hasPublicMetrics = ConfigDefinition.trimmed(allowsAnonymous).lowercased() == "true"
+        hasPublicMetrics = broker.config[NetworkProperties.httpMetricsAllowAnonymous]
     }
 
     /// Routes are protected unless they are listed here.

@@ -1,4 +1,6 @@
 package import BrokerRuntime
+import Configuration
+import CoreProperties
 import HTTPServing
 package import Host
 import Logging
@@ -36,15 +38,15 @@ struct HTTPRoutes {
             .map(\.name)
         authenticator = HTTPAuthenticator(broker.config.security, clientListeners: listeners)
         (policy, audit) = (ClientListenerPolicy(broker, listeners: listeners), HTTPAudit(logger))
-        configs = EffectiveConfigs(
-            image: ClusterImage(), broker: broker.config.nodeID, staticProperties: broker.config.properties)
+        configs = broker.config.effective(in: ClusterImage())
     }
 
     func host(at listener: Listener?, connectionsMax: Int) -> ConsoleHost {
         let host = listener?.host ?? ""
         let advertised = broker.config.endpoints.map(\.host) + [broker.config.quorum.endpoint?.host ?? ""]
         let originGuard = OriginGuard(
-            ownNames: advertised + [host, Node.hostName()], allowed: configs.list("http.allowed.hosts"))
+            ownNames: advertised + [host, Node.hostName()],
+            allowed: configs[NetworkProperties.httpAllowedHosts])
 
         let access = APIAccess(broker, authenticator, policy, audit, isOnLoopback: Self.isLoopback(host))
         return ConsoleHost(
@@ -60,7 +62,7 @@ struct HTTPRoutes {
         let (originGuard, access) = (consoleHost.originGuard, consoleHost.access)
         let operatorRoutes = Console.routes(
             broker, reactor, limits, state, access: HTTPAccess(broker, authenticator, policy, audit))
-        let consoleRoutes = configs.isOn("http.console.enable") ? console?(consoleHost) : nil
+        let consoleRoutes = configs[NetworkProperties.httpConsoleEnable] ? console?(consoleHost) : nil
 
         let consoleIsOff = HTTPServer.Answer.error(
             404, "NOT_FOUND", "The console and its API are off. Set http.console.enable=true.")

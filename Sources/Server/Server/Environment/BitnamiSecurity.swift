@@ -1,4 +1,5 @@
 import Authentication
+import Configuration
 import Metadata
 import Vocabulary
 

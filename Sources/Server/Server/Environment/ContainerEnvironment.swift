@@ -1,3 +1,5 @@
+import Assembly
+import Configuration
 import Glibc
 import Metadata
 import Quorum

@@ -1,3 +1,4 @@
+import Configuration
 import Metadata
 
 /// The variables of Debezium's Kafka image. Their names have no prefix and may be meant for another program, so they

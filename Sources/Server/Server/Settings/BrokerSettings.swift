@@ -1,14 +1,19 @@
+import Assembly
 import Authentication
 package import BrokerRuntime
 import CLinux
+import Configuration
+import CoreProperties
 import Glibc
 package import Host
 import Metadata
 import ObjectStores
 import Partitions
 import Platform
+import SchemaConfiguration
 import TLS
 import Vocabulary
+import Znodes
 
 /// What a configuration file says, checked and typed: all a broker needs to start.
 package struct BrokerSettings: Sendable {
@@ -66,11 +71,11 @@ package struct BrokerSettings: Sendable {
         var reader = SettingsReader(properties)
         reader.checkAll()
         nodeID = reader.nodeID()
-        clusterID = reader.text("cluster.id")
+        clusterID = reader[NodeProperties.clusterID]
         let all = reader.listeners("listeners") ?? []
         let told = reader.listeners("advertised.listeners") ?? all
-        let forReplicas = reader.list("controller.listener.names").map { $0.uppercased() }
-        let isBroker = reader.list("process.roles").contains("broker")
+        let forReplicas = reader[QuorumProperties.controllerListenerNames].map { $0.uppercased() }
+        let isBroker = reader[QuorumProperties.processRoles].contains("broker")
         // A controller-only node serves no clients, and ignores their listeners.
         listeners = all.filter { isBroker && !forReplicas.contains($0.name) }
         advertised = told.filter { isBroker && !forReplicas.contains($0.name) }
@@ -79,44 +84,37 @@ package struct BrokerSettings: Sendable {
         zookeeperListeners = reader.addresses(
             "zookeeper.listeners", listener: ZooKeeperSettings.listenerName, like: "127.0.0.1:2181")
         let dirs = reader.list("log.dirs")
-        logDirs = dirs.isEmpty ? reader.list("log.dir") : dirs
+        logDirs = dirs.isEmpty ? reader[LogProperties.dir] : dirs
         let journals = reader.list("log.journal.dirs")
         journalDirs = journals.isEmpty ? logDirs : journals.count == 1 ? logDirs.map { _ in journals[0] } : journals
         httpListener = reader.address("http.listener")
         mayMoveHTTP = properties["http.listener"] == nil
-        registryListener = reader.address(SchemaConfig.listener)
-        backlog = Int32(clamping: reader.int("socket.listen.backlog.size"))
-        connectionsMax = reader.int("max.connections")
-        connectionsPerAddressMax = reader.int("max.connections.per.ip")
+        registryListener = reader.address(SchemaProperties.registryListener.name)
+        backlog = Int32(clamping: reader[NetworkProperties.socketListenBacklogSize])
+        connectionsMax = reader[NetworkProperties.maxConnections]
+        connectionsPerAddressMax = reader[NetworkProperties.maxConnectionsPerIP]
         connectionsPerAddressOverrides = reader.counts("max.connections.per.ip.overrides")
 
         recoveryThreads = max(
-            Self.cores, min(64, reader.int("num.recovery.threads.per.data.dir") * logDirs.count))
+            Self.cores, min(64, reader[LogProperties.numRecoveryThreadsPerDataDir] * logDirs.count))
 
         var reactor = ReactorSettings()
-        let threads = reader.int("num.network.threads")
+        let threads = reader[NetworkProperties.numNetworkThreads]
         reactor.dataLoops = min(LoopID.countMax, threads > 0 ? threads : Self.cores)
-        let idleMs = reader.int("connections.max.idle.ms")
+        let idleMs = reader[NetworkProperties.connectionsMaxIdleMs]
         reactor.idleNanoseconds =
             Int64(idleMs < 0 || idleMs > Self.yearMs ? Self.yearMs : max(1, idleMs)) * 1_000_000
-        reactor.sendBufferBytes = Int32(clamping: reader.int("socket.send.buffer.bytes"))
-        reactor.receiveBufferBytes = Int32(clamping: reader.int("socket.receive.buffer.bytes"))
-        let memory = reader.int("queued.max.request.bytes")
+        reactor.sendBufferBytes = Int32(clamping: reader[NetworkProperties.socketSendBufferBytes])
+        reactor.receiveBufferBytes = Int32(clamping: reader[NetworkProperties.socketReceiveBufferBytes])
+        let memory = reader[NetworkProperties.queuedMaxRequestBytes]
         reactor.requestMemoryBytes = memory > 0 ? memory : .max
-        reactor.authenticationTimeoutMs = Int64(reader.int("connection.authentication.timeout.ms"))
+        reactor.authenticationTimeoutMs = reader[NetworkProperties.connectionAuthenticationTimeoutMs]
         self.reactor = reactor
 
-        var broker = BrokerConfig()
+        var broker = BrokerConfig(.all, reader)
         broker.nodeID = BrokerID(nodeID)
-        broker.rack = reader.text("broker.rack")
         broker.dataLoops = reactor.dataLoops
-        broker.socketRequestMaxBytes = reader.int("socket.request.max.bytes")
-        broker.fetchMaxBytes = reader.int("fetch.max.bytes")
-        broker.fetchSessionSlots = reader.int("max.incremental.fetch.session.cache.slots")
-        broker.autoCreateTopics = reader.isOn("auto.create.topics.enable")
         broker.initialTopics = properties.initialTopics
-        broker.requestPartitionsMax = reader.int("max.request.partition.size.limit")
-        broker.requestForwarding = RequestForwarding(rawValue: reader.text("request.forwarding") ?? "") ?? .auto
         // A node that is not a voter dials this listener without opening it.
         let controllerListener = Self.first(forReplicas, of: all)?.name ?? forReplicas.first
         let protocols = ListenerProtocols(clients: listeners, controllers: controllerListeners, dialed: controllerListener, &reader)
@@ -135,12 +133,8 @@ package struct BrokerSettings: Sendable {
         let listening = (all + zookeeperListeners + [httpListener ?? registryListener].compactMap { $0 }).map(\.name) + [controllerListener].compactMap { $0 }
         let tls = TLSListenerSettings.all(properties, listening: listening, protocols: protocols, reader: &reader)
         self.tls = tls
-        broker.quotas = Self.quotas(reader)
-        broker.diskMinFreeBytes = Int64(reader.int("log.dir.min.free.bytes"))
-        broker.diskThrottleFreeBytes = Int64(reader.int("log.dir.throttle.free.bytes"))
-        broker.journalBytesMax = Int64(reader.int("log.journal.max.bytes"))
-        broker.tailBytesMax = min(reader.int("log.tail.max.bytes"), Int(HostResources.current.memoryBytes / 16))
-        broker.tailWriteIntervalMs = Int64(reader.int("log.tail.write.interval.ms"))
+        broker.quotas.stopwatch = { SystemClock.instant().nanoseconds }
+        broker.tailBytesMax = min(broker.tailBytesMax, Int(HostResources.current.memoryBytes / 16))
         broker.quorum = reader.quorum(of: broker.nodeID, listensAt: controllerAdvertised)
         broker.zookeeper = reader.zookeeper()
         for property in properties.properties { broker.properties[property.name] = property.value }
@@ -152,7 +146,7 @@ package struct BrokerSettings: Sendable {
             guard definition.effect != .later else { return true }
             guard let (listener, property) = TLSListenerSettings.split($0) else { return $0.hasPrefix("ssl.") && tls.isEmpty }
             if property.hasPrefix("ssl.") { return !tls.contains { $0.name.lowercased() == listener } }
-            if property.hasPrefix("max.connection") { return IgnoredConfigs(listeners: limited).ignoresDynamicValue(of: $0) }
+            if property.hasPrefix("max.connection") { return IgnoredConfigs(.all, listeners: limited).ignoresDynamicValue(of: $0) }
             let isApplied = ["sasl.", "allow.plaintext", "connections.max.reauth.ms", "principal."].contains { property.hasPrefix($0) }
             return !isApplied || !listening.contains { $0.lowercased() == listener }
         }
@@ -161,7 +155,7 @@ package struct BrokerSettings: Sendable {
         let isSecured = broker.authorizer != nil || protocols.byListener.values.contains { $0 != .plaintext }
         withoutEffect += security.unapplied(isSecured: isSecured, hasAuthorizer: broker.authorizer != nil, &reader)
         let unusedSASL = saslServices.warnings.filter { $0.1 == "properties" }.flatMap { ConfigDefinition.list($0.2) }
-        self.broker.ignoredConfigs = IgnoredConfigs(ofFile: withoutEffect + unusedSASL, listeners: limited, tlsListeners: tls.map(\.name))
+        self.broker.ignoredConfigs = IgnoredConfigs(.all, ofFile: withoutEffect + unusedSASL, listeners: limited, tlsListeners: tls.map(\.name))
         let certified = tls.filter { $0.settings.clientAuthentication == .required }.map(\.name)
         warnings = SecurityWarnings(self, superUsers: superUsers, certified: Set(certified)).lines
         objectStore = reader.objectStore(warnings: &warnings)
@@ -176,14 +170,9 @@ package struct BrokerSettings: Sendable {
         if problems.isEmpty { MemoryDefaults.apply(to: &self, memoryBytes: HostResources.current.memoryBytes) }
     }
 
-    private static func quotas(_ reader: SettingsReader) -> QuotaSettings {
-        var quotas = QuotaSettings()
-        quotas.windowSeconds = Double(reader.int("quota.window.size.seconds"))
-        quotas.burstSeconds = quotas.windowSeconds * Double(max(1, reader.int("quota.window.num") - 1))
-        quotas.mutationBurstSeconds =
-            Double(reader.int("controller.quota.window.size.seconds")) * Double(reader.int("controller.quota.window.num"))
-        quotas.stopwatch = { SystemClock.instant().nanoseconds }
-        return quotas
+    package var zookeeperConnectionsPerAddressMax: Int {
+        let limit = broker[ZnodeProperties.maxClientCnxns]
+        return limit == 0 ? .max : limit
     }
 
     /// The client listener on which other brokers connect.
@@ -206,7 +195,7 @@ package struct BrokerSettings: Sendable {
 
     private func checkListeners(_ reader: inout SettingsReader, advertised told: [Listener]) {
         let forReplicas = Set(controllerListeners.map(\.name))
-        let isBroker = reader.list("process.roles").contains("broker")
+        let isBroker = reader[QuorumProperties.processRoles].contains("broker")
         if isBroker, listeners.isEmpty, !controllerListeners.isEmpty {
             reader.add("listeners", "no client listener is set; add one that is not in controller.listener.names")
         }

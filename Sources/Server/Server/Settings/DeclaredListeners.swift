@@ -1,4 +1,6 @@
 import Authentication
+import Configuration
+import CoreProperties
 import Metadata
 
 /// The listeners and their protocols as the properties declare them, before anything is validated.
@@ -10,7 +12,7 @@ struct DeclaredListeners {
     init(_ properties: Properties) {
         var reader = SettingsReader(properties)
         all = reader.listeners("listeners") ?? []
-        controllerNames = reader.list("controller.listener.names").map { $0.uppercased() }
+        controllerNames = reader[QuorumProperties.controllerListenerNames].map { $0.uppercased() }
         protocols = reader.pairs("listener.security.protocol.map")
     }
 

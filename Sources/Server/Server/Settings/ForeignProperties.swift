@@ -1,4 +1,6 @@
+import Assembly
 import Authentication
+import Configuration
 import Metadata
 
 /// Names that are common in Kafka's configuration files but are not properties of this broker. They are ignored with

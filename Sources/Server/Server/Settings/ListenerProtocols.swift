@@ -1,5 +1,7 @@
 import Authentication
 import BrokerRuntime
+import Configuration
+import CoreProperties
 
 /// The security protocol of each listener, and the listener that brokers use between each other.
 struct ListenerProtocols {
@@ -58,7 +60,7 @@ struct ListenerProtocols {
         if clients.isEmpty { return nil }
         let property = "security.inter.broker.protocol"
         let wanted = reader.text(property).flatMap(SecurityProtocol.init) ?? .plaintext
-        if let name = reader.text("inter.broker.listener.name")?.uppercased() {
+        if let name = reader[NetworkProperties.interBrokerListenerName]?.uppercased() {
             if wanted != .plaintext, self[name] != wanted {
                 reader.add(
                     property,

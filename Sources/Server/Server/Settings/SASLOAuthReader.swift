@@ -1,7 +1,9 @@
 import Authentication
+import Configuration
 import Metadata
 import Platform
 import Principals
+import SecurityAPIs
 import TLS
 import Vocabulary
 
@@ -42,22 +44,21 @@ struct SASLOAuthReader {
     private func signedValidator(keysAt endpoint: OAuthEndpoint, _ services: inout SASLServices)
         -> JWTValidator
     {
-        let prefix = "sasl.oauthbearer."
         let settings = KeySetSource.Settings(
             endpoint: endpoint, tls: properties.providerTLS(entry),
-            refreshMs: properties.integer(prefix + "jwks.endpoint.refresh.ms") ?? 0,
+            refreshMs: properties.integer(SecurityProperties.jwksEndpointRefreshMs),
             backoff: Refresher.Backoff(
-                initialMs: properties.integer(prefix + "jwks.endpoint.retry.backoff.ms") ?? 0,
-                maximumMs: properties.integer(prefix + "jwks.endpoint.retry.backoff.max.ms") ?? 0))
+                initialMs: properties.integer(SecurityProperties.jwksEndpointRetryBackoffMs),
+                maximumMs: properties.integer(SecurityProperties.jwksEndpointRetryBackoffMaxMs)))
         let source = services.keySets.first { $0.settings == settings } ?? KeySetSource(settings)
         if !services.keySets.contains(where: { $0 === source }) { services.keySets.append(source) }
 
         var validator = JWTValidator(trust: .keys(source.keys))
-        validator.issuer = properties.explicit(prefix + "expected.issuer")
-        validator.audiences = properties.list(prefix + "expected.audience")
-        validator.clockSkewMs = (properties.integer(prefix + "clock.skew.seconds") ?? 0) * 1000
-        validator.subjectClaim = properties.text(prefix + "sub.claim.name") ?? validator.subjectClaim
-        validator.scopeClaim = properties.text(prefix + "scope.claim.name") ?? validator.scopeClaim
+        validator.issuer = properties.explicit("sasl.oauthbearer.expected.issuer")
+        validator.audiences = properties.list("sasl.oauthbearer.expected.audience")
+        validator.clockSkewMs = properties.integer(SecurityProperties.clockSkewSeconds) * 1000
+        validator.subjectClaim = properties[SecurityProperties.subClaimName]
+        validator.scopeClaim = properties[SecurityProperties.scopeClaimName]
         if validator.issuer == nil {
             warn("Tokens of any issuer are accepted. Set sasl.oauthbearer.expected.issuer.", &services)
         }
@@ -132,18 +133,18 @@ struct SASLOAuthReader {
         }
         settings.scope = properties.explicit("sasl.oauthbearer.scope") ?? options["scope"]
         settings.encodesCredentials =
-            properties.text("sasl.oauthbearer.header.urlencode")?.lowercased() == "true"
+            properties[SecurityProperties.headerUrlencode]
         settings.tls = properties.providerTLS(entry)
         settings.timeoutMs =
-            (properties.integer("sasl.login.connect.timeout.ms") ?? 10_000)
-            + (properties.integer("sasl.login.read.timeout.ms") ?? 10_000)
-        settings.retryBackoffMs = properties.integer("sasl.login.retry.backoff.ms") ?? 0
-        settings.retryBackoffMaxMs = properties.integer("sasl.login.retry.backoff.max.ms") ?? 0
+            properties.timeoutMs(SecurityProperties.loginConnectTimeoutMs)
+            + properties.timeoutMs(SecurityProperties.loginReadTimeoutMs)
+        settings.retryBackoffMs = properties.integer(SecurityProperties.loginRetryBackoffMs)
+        settings.retryBackoffMaxMs = properties.integer(SecurityProperties.loginRetryBackoffMaxMs)
         settings.refreshWindowFactor = properties.fraction("sasl.login.refresh.window.factor", in: 0.5...1)
         settings.refreshWindowJitter = properties.fraction("sasl.login.refresh.window.jitter", in: 0...0.25)
         settings.refreshMinPeriodMs =
-            (properties.integer("sasl.login.refresh.min.period.seconds") ?? 0) * 1000
-        settings.refreshBufferMs = (properties.integer("sasl.login.refresh.buffer.seconds") ?? 0) * 1000
+            properties.integer(SecurityProperties.loginRefreshMinPeriodSeconds) * 1000
+        settings.refreshBufferMs = properties.integer(SecurityProperties.loginRefreshBufferSeconds) * 1000
         return settings
     }
 

@@ -1,10 +1,12 @@
+import Assembly
 import Authentication
+import Configuration
 import Metadata
 import TLS
 
 /// The `sasl.*` properties as one mechanism of one listener sees them: a value with both prefixes wins over one
 /// with the listener's prefix, and that over one without.
-final class SASLProperties {
+final class SASLProperties: SettingSource {
     let listener: String
     let mechanism: SASLMechanism?
     private let properties: Properties
@@ -38,8 +40,14 @@ final class SASLProperties {
     func text(_ name: String) -> String? { explicit(name) ?? ConfigCatalogue.broker[name]?.defaultValue }
     func list(_ name: String) -> [String] { ConfigDefinition.list(text(name) ?? "") }
 
-    func integer(_ name: String) -> Int64? {
-        guard let value = text(name).flatMap({ Int64($0) }) else { return nil }
+    func text(of definition: ConfigDefinition) -> String? { explicit(definition.name) }
+
+    func integer(_ setting: Setting<Int64>) -> Int64 { checked(self[setting], of: setting.name) }
+
+    /// As in Kafka, these properties have no default, but a request needs a time limit.
+    func timeoutMs(_ setting: Setting<Int64?>) -> Int64 { checked(self[setting] ?? 10_000, of: setting.name) }
+
+    private func checked(_ value: Int64, of name: String) -> Int64 {
         if value < 0 { report(name, "the value must not be negative") }
         return min(max(value, 0), 1 << 40)
     }

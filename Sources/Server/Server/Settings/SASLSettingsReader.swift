@@ -1,4 +1,7 @@
+import Assembly
 import Authentication
+import Configuration
+import CoreProperties
 import Metadata
 import Vocabulary
 
@@ -169,7 +172,8 @@ struct SASLSettingsReader {
         let prefix = property.name.dropLast(name.count).split(separator: ".").dropFirst(2).map(String.init)
         guard let listener = prefix.first else { return nil }
         let known =
-            reader.pairs("listener.security.protocol.map").keys + reader.list("controller.listener.names")
+            reader.pairs("listener.security.protocol.map").keys
+            + reader[QuorumProperties.controllerListenerNames]
         if !known.contains(where: { $0.lowercased() == listener }) {
             return "'\(listener)' is not the lowercase name of a listener in listener.security.protocol.map"
         }

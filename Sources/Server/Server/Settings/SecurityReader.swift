@@ -1,7 +1,11 @@
+import Assembly
 import Authentication
 import BrokerRuntime
+import Configuration
+import CoreProperties
 import Metadata
 import Principals
+import SecurityAPIs
 import Vocabulary
 
 /// Reads who may connect and what they may do. A security property that cannot be applied is a problem.
@@ -23,7 +27,7 @@ struct SecurityReader {
         _ protocols: ListenerProtocols, dialed: [(listener: String, mechanismProperty: String)],
         _ sasl: inout SASLSettingsReader, _ reader: inout SettingsReader
     ) -> SecuritySettings {
-        var settings = SecuritySettings()
+        var settings = SecuritySettings(reader)
         for (name, securityProtocol) in protocols.byListener.sorted(by: { $0.key < $1.key }) {
             let isOpened = name != protocols.dialedOnly
             settings.listeners[name] = listener(name, securityProtocol, isOpened: isOpened, &sasl, &reader)
@@ -32,10 +36,9 @@ struct SecurityReader {
             settings.listeners[name]?.login = sasl.login(
                 mechanismProperty: property, listener: name, reader: &reader)
         }
-        if let secret = reader.text("delegation.token.secret.key"), !secret.isEmpty {
+        if let secret = reader[SecurityProperties.delegationTokenSecretKey], !secret.isEmpty {
             settings.tokenSecret = Array(secret.utf8)
         }
-        settings.failureDelayMs = Int64(reader.int("connection.failed.authentication.delay.ms"))
         return settings
     }
 
@@ -45,23 +48,27 @@ struct SecurityReader {
         _ reader: inout SettingsReader
     ) -> ListenerSecurity {
         var security = ListenerSecurity()
+        func value<Value>(_ setting: Setting<Value>, _ mechanism: SASLMechanism? = nil) -> Value {
+            setting.value(from: reader.text(property(setting.name, of: name, mechanism: mechanism)))
+        }
         security.securityProtocol = securityProtocol
         security.allowsPlaintext =
-            securityProtocol != .plaintext && reader.isOn(property("allow.plaintext", of: name))
+            securityProtocol != .plaintext && value(SecurityProperties.allowPlaintext)
         guard isOpened, securityProtocol != .plaintext else { return security }
         let rules = property("ssl.principal.mapping.rules", of: name)
         do {
-            security.principalMapping = try PrincipalMapping(rules: reader.text(rules) ?? "DEFAULT")
+            security.principalMapping = try PrincipalMapping(
+                rules: value(SecurityProperties.sslPrincipalMappingRules))
         } catch {
             reader.add(rules, "\(error)")
         }
         guard securityProtocol.usesSASL else { return security }
         let server = sasl.server(listener: name, reader: &reader)
         security.sasl = server
-        security.saslBytesMax = max(1, reader.int(property("sasl.server.max.receive.size", of: name)))
+        security.saslBytesMax = max(1, value(NetworkProperties.saslServerMaxReceiveSize))
         for mechanism in server.mechanisms {
-            let limit = reader.int(property("connections.max.reauth.ms", of: name, mechanism: mechanism))
-            if limit > 0 { security.sessionMaxMs[mechanism] = Int64(limit) }
+            let limit = value(SecurityProperties.connectionsMaxReauthMs, mechanism)
+            if limit > 0 { security.sessionMaxMs[mechanism] = limit }
         }
         return security
     }
@@ -95,8 +102,8 @@ struct SecurityReader {
     }
 
     func superUsers(_ reader: inout SettingsReader) -> Set<Principal> {
-        if (reader.text("authorizer.class.name") ?? "").isEmpty { return [] }
-        let names = (reader.text("super.users") ?? "").exact.split(separator: ";").map(
+        if reader[SecurityProperties.authorizerClassName].isEmpty { return [] }
+        let names = reader[SecurityProperties.superUsers].exact.split(separator: ";").map(
             ConfigDefinition.trimmed)
         // A subject can contain commas, but not this.
         for name in names
@@ -110,7 +117,7 @@ struct SecurityReader {
     }
 
     func authorizer(superUsers: Set<Principal>, _ reader: inout SettingsReader) -> (any Authorizer)? {
-        let name = reader.text("authorizer.class.name") ?? ""
+        let name = reader[SecurityProperties.authorizerClassName]
         if name.isEmpty { return nil }
         if !Self.standardAuthorizers.contains(name) {
             reader.add(
@@ -118,6 +125,6 @@ struct SecurityReader {
                 "Java classes cannot be loaded; for Kafka's ACLs, use \(Self.standardAuthorizers[0])")
         }
         return StandardAuthorizer(
-            superUsers: superUsers, allowsIfNoACL: reader.isOn("allow.everyone.if.no.acl.found"))
+            superUsers: superUsers, allowsIfNoACL: reader[SecurityProperties.allowEveryoneIfNoACLFound])
     }
 }

@@ -1,26 +1,32 @@
 import BrokerRuntime
+import Configuration
+import CoreProperties
 import Metadata
 import ObjectStores
 import Ports
+import RemoteLog
 
 extension SettingsReader {
     /// Nil without tiered storage.
     mutating func objectStore(warnings: inout [LogLine]) -> StoreSettings? {
-        let (url, isEnabled) = (text(TieringConfig.url) ?? "", isOn(TieringConfig.systemEnable))
+        let (url, isEnabled) = (
+            self[NodeProperties.remoteStorageURL] ?? "", self[NodeProperties.remoteStorageEnable]
+        )
         // Only a warning, because earlier releases started with the switch alone.
         if isEnabled == url.isEmpty {
             warnings.append(
                 LogLine(
                     .warning,
-                    "Tiered storage is off: it needs both \(TieringConfig.systemEnable)=true and \(TieringConfig.url)."
+                    "Tiered storage is off: it needs both \(NodeProperties.remoteStorageEnable.name)=true and \(NodeProperties.remoteStorageURL.name)."
                 ))
         }
         guard isEnabled, !url.isEmpty else { return nil }
         do {
             return try StoreSettings(
-                url: url, property: { text($0) }, environment: ContainerEnvironment.processVariables)
+                url: url, timeoutMs: self[TieringProperties.requestTimeoutMs], property: { text($0) },
+                environment: ContainerEnvironment.processVariables)
         } catch {
-            add(TieringConfig.url, error.description)
+            add(NodeProperties.remoteStorageURL.name, error.description)
             return nil
         }
     }

@@ -1,16 +1,16 @@
 import BrokerRuntime
+import Configuration
+import CoreProperties
 import Quorum
 import Vocabulary
+import Znodes
 
 /// The quorum's and ZooKeeper's properties.
 extension SettingsReader {
     /// - Parameter listener: where other replicas find this broker.
     mutating func quorum(of me: BrokerID, listensAt listener: Listener?) -> QuorumSettings {
-        var quorum = QuorumSettings()
-        let roles = list("process.roles")
-        quorum.mayVote = roles.contains("controller")
-        quorum.hasBrokerRole = roles.contains("broker")
-        if roles.isEmpty { add("process.roles", "no role is set; use broker, controller or broker,controller") }
+        var quorum = QuorumSettings(self)
+        if self[QuorumProperties.processRoles].isEmpty { add("process.roles", "no role is set; use broker, controller or broker,controller") }
         if quorum.mayVote, !quorum.hasBrokerRole, listener == nil {
             add(
                 "process.roles",
@@ -19,19 +19,6 @@ extension SettingsReader {
         }
         quorum.endpoint = listener.map { endpoint(of: me, $0) }
         quorum.places = places(of: me, listener)
-        quorum.electionTimeoutMs = Int64(int("controller.quorum.election.timeout.ms"))
-        quorum.restartWaitMs = Int64(int("controller.quorum.restart.wait.ms"))
-        quorum.trustsLocalLog = isOn("controller.quorum.trust.local.log")
-        quorum.electionWaitMs = Int64(int("leader.election.wait.ms"))
-        quorum.brokerSessionMs = Int64(int("broker.session.timeout.ms"))
-        quorum.clockSkewMaxMs = Int64(int("clock.skew.max.ms"))
-        quorum.clockJumpHoldMs = Int64(int("clock.jump.hold.ms"))
-        let balance = min(Int64(int("leader.imbalance.check.interval.seconds")), 1 << 30) * 1000
-        quorum.leaderBalanceMs = isOn("auto.leader.rebalance.enable") ? balance : 0
-        quorum.brokerHeartbeatMs = Int64(int("broker.heartbeat.interval.ms"))
-        quorum.snapshotBytes = Int64(int("metadata.log.max.record.bytes.between.snapshots"))
-        let milliseconds = Int64(int("metadata.log.max.snapshot.interval.ms"))
-        quorum.snapshotMs = milliseconds == 0 ? nil : milliseconds
         if quorum.brokerHeartbeatMs >= quorum.brokerSessionMs {
             add(
                 "broker.heartbeat.interval.ms",
@@ -49,7 +36,7 @@ extension SettingsReader {
 
     /// A listener on all interfaces has no address of its own, so it is advertised as `controller.quorum.voters` lists it.
     private func endpoint(of me: BrokerID, _ listener: Listener) -> BrokerConfig.Endpoint {
-        let voters = list("controller.quorum.voters").compactMap(QuorumSettings.Place.init(voter:))
+        let voters = self[QuorumProperties.voters].compactMap(QuorumSettings.Place.init(voter:))
         let wildcards = ["", "0.0.0.0", "::"]
         // A sole voter often lists itself under an address that is of no use to other machines.
         let isLocal = { (host: String) in voters.count == 1 && (["localhost", "::1"].contains(host) || host.hasPrefix("127.")) }
@@ -63,7 +50,7 @@ extension SettingsReader {
 
     /// The other members' places; `me` among several voters must be there for them too.
     private mutating func places(of me: BrokerID, _ listener: Listener?) -> [QuorumSettings.Place] {
-        let voters = list("controller.quorum.voters").compactMap { voter($0) }
+        let voters = self[QuorumProperties.voters].compactMap { voter($0) }
         for (index, place) in voters.enumerated() {
             if voters[..<index].contains(where: { $0.id == place.id }) {
                 add("controller.quorum.voters", "voter \(place.id!) is listed twice; remove the duplicate")
@@ -111,48 +98,28 @@ extension SettingsReader {
     }
 
     mutating func zookeeper() -> ZooKeeperSettings {
-        var settings = ZooKeeperSettings()
-        settings.tickMs = Int64(int("zookeeper.tickTime"))
-        settings.sessionTimeoutMinMs = bound("zookeeper.minSessionTimeout", 2 * settings.tickMs)
-        settings.sessionTimeoutMaxMs = bound("zookeeper.maxSessionTimeout", 20 * settings.tickMs)
+        var settings = ZooKeeperSettings(self)
         if settings.sessionTimeoutMinMs > settings.sessionTimeoutMaxMs {
             add(
                 "zookeeper.minSessionTimeout",
                 "\(settings.sessionTimeoutMinMs) ms must not exceed zookeeper.maxSessionTimeout "
                     + "(\(settings.sessionTimeoutMaxMs) ms)")
         }
-        let connections = int("zookeeper.maxClientCnxns")
-        settings.connectionsPerAddressMax = connections == 0 ? .max : connections
-        settings.frameBytesMax = int("zookeeper.jute.maxbuffer")
-        settings.outstandingRequestsMax = int("zookeeper.globalOutstandingLimit")
-        settings.commands = commands("zookeeper.4lw.commands.whitelist")
-        settings.isReconfigEnabled = isOn("zookeeper.reconfigEnabled")
-        settings.isReadOnlyModeEnabled = isOn("zookeeper.readonlymode.enabled")
-        settings.areExtendedTypesEnabled = isOn("zookeeper.extendedTypesEnabled")
-        settings.areQuotasEnforced = isOn("zookeeper.enforceQuota")
-        settings.containerCheckMs = Int64(int("zookeeper.znode.container.checkIntervalMs"))
-        settings.skipsACLs = ["yes", "true"].contains(text("zookeeper.skipACL"))
+        checkCommands(ZnodeProperties.commands.name)
         settings.superDigest = superDigest("zookeeper.DigestAuthenticationProvider.superDigest")
         settings.security = zooKeeperSecurity()
         return settings
     }
 
-    /// Milliseconds, as many as ZooKeeper's protocol can say.
-    private func bound(_ name: String, _ standard: Int64) -> Int64 {
-        let value = Int64(int(name))
-        return min(Int64(Int32.max), value < 0 ? standard : value)
-    }
-
-    private mutating func commands(_ name: String) -> ZooKeeperSettings.Commands {
+    private mutating func checkCommands(_ name: String) {
         let words = list(name)
-        if words.contains("*") { return .all }
+        if words.contains("*") { return }
         for word in words where !ZooKeeperSettings.knownCommands.contains(word) {
             add(
                 name,
                 "'\(word)' is not a known four-letter command; choose from \(ZooKeeperSettings.knownCommands.sorted().joined(separator: ", "))"
             )
         }
-        return .only(Set(words))
     }
 
     /// The message does not show it.

@@ -1,7 +1,9 @@
+import Assembly
+import Configuration
 import Metadata
 
 /// Reads typed values and gathers what is wrong with them.
-struct SettingsReader {
+struct SettingsReader: SettingSource {
     private let properties: Properties
     private(set) var problems: [SettingsProblem]
     private var bad: Set<String> = []
@@ -72,8 +74,7 @@ struct SettingsReader {
         return max(id, 0)
     }
 
-    func int(_ name: String) -> Int { Int(ConfigDefinition.trimmed(text(name) ?? "")) ?? 0 }
-    func isOn(_ name: String) -> Bool { ConfigDefinition.trimmed(text(name) ?? "").lowercased() == "true" }
+    func text(of definition: ConfigDefinition) -> String? { text(definition.name) }
     func list(_ name: String) -> [String] { ConfigDefinition.list(text(name) ?? "") }
 
     mutating func listeners(_ name: String) -> [Listener]? {

@@ -1,5 +1,7 @@
+import Assembly
 import Authentication
 import BrokerRuntime
+import Configuration
 import Metadata
 package import TLS
 

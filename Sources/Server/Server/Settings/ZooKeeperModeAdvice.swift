@@ -1,4 +1,6 @@
+import Assembly
 import Authentication
+import Configuration
 import Metadata
 
 /// Tells the operator of a ZooKeeper-based Kafka which lines replace `zookeeper.connect`.

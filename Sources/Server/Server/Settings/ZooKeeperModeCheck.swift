@@ -1,3 +1,4 @@
+import Configuration
 import Metadata
 
 /// Decides whether a configuration for Kafka's ZooKeeper mode clearly describes a single broker. Such a file does not

@@ -1,6 +1,8 @@
 import Authentication
 import BrokerRuntime
+import Configuration
 import Vocabulary
+import Znodes
 
 /// The properties that control authentication on the ZooKeeper port.
 extension SettingsReader {
@@ -11,24 +13,24 @@ extension SettingsReader {
         -> ZooKeeperSecurity
     {
         var security = ZooKeeperSecurity()
-        guard !list("zookeeper.listeners").isEmpty else { return security }
+        guard !self[ZnodeProperties.listeners].isEmpty else { return security }
         do throws(SecurityConfigurationError) {
             security.passwords = try zooKeeperPasswords(javaOptions)
         } catch {
             let source = isSet(Self.jaasProperty) ? Self.jaasProperty : SASLLoginFile.property
             if dependsOnZooKeeperUsers { add(source, error.description) }
         }
-        security.keepsFailedClients = isOn("zookeeper.allowSaslFailedClients")
-        security.superUsers = Set(list("zookeeper.superUser").map(\.exact))
-        security.superSubject = text("zookeeper.X509AuthenticationProvider.superUser").flatMap {
+        security.keepsFailedClients = self[ZnodeProperties.allowSaslFailedClients]
+        security.superUsers = Set(self[ZnodeProperties.superUser].map(\.exact))
+        security.superSubject = self[ZnodeProperties.superSubject].flatMap {
             $0.isEmpty ? nil : $0.exact
         }
 
         // As in ZooKeeper, the older property wins.
-        let requiresSASL = isOn("zookeeper.sessionRequireClientSASLAuth")
+        let requiresSASL = self[ZnodeProperties.sessionRequireClientSASLAuth]
         let property =
             requiresSASL ? "zookeeper.sessionRequireClientSASLAuth" : "zookeeper.enforce.auth.schemes"
-        let isEnforced = isOn("zookeeper.enforce.auth.enabled")
+        let isEnforced = self[ZnodeProperties.enforceAuthEnabled]
         security.requiredSchemes = requiresSASL ? ["sasl"] : Set(list(property))
         if !requiresSASL, isEnforced == security.requiredSchemes.isEmpty {
             add(property, "set both this property and zookeeper.enforce.auth.enabled=true, or neither")
@@ -51,7 +53,7 @@ extension SettingsReader {
 
     /// Why the static JAAS file gives the ZooKeeper port no users, if that does not stop the start.
     func ignoredZooKeeperLoginProblem(javaOptions: String) -> String? {
-        if list("zookeeper.listeners").isEmpty || dependsOnZooKeeperUsers { return nil }
+        if self[ZnodeProperties.listeners].isEmpty || dependsOnZooKeeperUsers { return nil }
         do throws(SecurityConfigurationError) {
             _ = try zooKeeperPasswords(javaOptions)
             return nil
@@ -63,7 +65,7 @@ extension SettingsReader {
     /// A broker without any of these settings may have a `KAFKA_OPTS` that was never meant for it.
     private var dependsOnZooKeeperUsers: Bool {
         [Self.jaasProperty, "authorizer.class.name", "zookeeper.superUser"].contains { isSet($0) }
-            || isOn("zookeeper.sessionRequireClientSASLAuth") || isOn("zookeeper.enforce.auth.enabled")
+            || self[ZnodeProperties.sessionRequireClientSASLAuth] || self[ZnodeProperties.enforceAuthEnabled]
     }
 
     private func isSet(_ name: String) -> Bool { text(name)?.isEmpty == false }

@@ -2,6 +2,8 @@ import Admin
 import BrokerRuntime
 import Client
 import ClientRuntime
+import Configuration
+import CoreProperties
 import HashTreeCollections
 import JSONValues
 import Messages
@@ -93,8 +95,8 @@ struct ClusterReport {
         facts.metadataVersion = image.metadataVersion.rawValue
         for topic in facts.topics.keys { facts.minInSync[topic] = call.minInSyncReplicas(of: topic) }
         facts.internalFactors = [
-            TopicName.consumerOffsets: configs.number("offsets.topic.replication.factor"),
-            TopicName.transactionState: configs.number("transaction.state.log.replication.factor"),
+            TopicName.consumerOffsets: configs[InternalTopicProperties.offsetsTopicReplicationFactor],
+            TopicName.transactionState: configs[InternalTopicProperties.transactionStateReplicationFactor],
         ]
         return facts
     }

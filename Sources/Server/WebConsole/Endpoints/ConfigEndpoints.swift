@@ -1,5 +1,6 @@
 import Admin
 import ClientRuntime
+import Configuration
 import JSONValues
 import Messages
 import Metadata

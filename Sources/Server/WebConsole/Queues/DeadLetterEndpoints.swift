@@ -2,11 +2,13 @@ import Admin
 import BrokerRuntime
 import Client
 import ClientRuntime
+import Configuration
 import HTTPServing
 import JSONValues
 import Messages
 import Metadata
 import Server
+import Shares
 import Vocabulary
 
 /// Lists and redrives the dead letters of a share group.
@@ -21,13 +23,13 @@ struct DeadLetterEndpoints {
     init(_ call: APICall) throws {
         (self.call, queue) = (call, try QueueViews(call).named())
         let configured = try ConfigEndpoints(call: call).value(
-            of: ShareConfig.deadLetterTopic, AdminRequests.groupResource, queue.group.name,
+            of: QueueProperties.deadLetterTopic.name, AdminRequests.groupResource, queue.group.name,
             about: "the configuration of group \(queue.group.name)")
         topic = ConfigDefinition.trimmed(configured ?? "")
         if topic.isEmpty {
             throw APIError(
                 404, "NO_DEAD_LETTER_TOPIC",
-                "The group has no \(ShareConfig.deadLetterTopic), so it drops the tasks that it gives up. "
+                "The group has no \(QueueProperties.deadLetterTopic.name), so it drops the tasks that it gives up. "
                     + "'needletail queue create' sets one up.")
         }
     }

@@ -1,5 +1,7 @@
 import BrokerRuntime
 import ClientRuntime
+import Configuration
+import CoreProperties
 import HTTPServing
 import JSONValues
 import Metadata
@@ -26,11 +28,11 @@ struct APICall {
 
     var effectiveConfigs: EffectiveConfigs {
         let config = host.broker.config
-        return EffectiveConfigs(image: image, broker: config.nodeID, staticProperties: config.properties)
+        return config.effective(in: image)
     }
 
     func minInSyncReplicas(of topic: String) -> Int {
-        Int(ConfigDefinition.trimmed(effectiveConfigs.topic(topic, "min.insync.replicas").value ?? "")) ?? 1
+        Int(effectiveConfigs[TopicProperties.minInSyncReplicas, of: .topic(topic)])
     }
 
     func text(_ name: String) -> String? { parameters[name]?.string }

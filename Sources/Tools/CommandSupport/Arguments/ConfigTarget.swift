@@ -1,5 +1,7 @@
 package import ArgumentParser
+import Assembly
 import ClientRuntime
+package import Configuration
 package import JSONValues
 package import Metadata
 import Vocabulary

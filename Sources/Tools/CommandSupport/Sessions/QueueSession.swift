@@ -2,6 +2,8 @@ package import Admin
 import ArgumentParser
 package import Client
 import ClientRuntime
+import Configuration
+import CoreProperties
 import Messages
 import Metadata
 package import Vocabulary
@@ -80,13 +82,13 @@ package final class QueueSession {
         let error = try session.refresh(topics: [topic]).topics[topic]?.error
         if error == .unknownTopicOrPartition {
             return
-                "the dead-letter topic \(topic) does not exist; create it with --config \(ShareConfig.acceptsDeadLetters)=true"
+                "the dead-letter topic \(topic) does not exist; create it with --config \(TopicProperties.acceptsDeadLetters.name)=true"
         }
         guard error == ErrorCode.none, let configs = try configs(of: .topic(topic)) else { return nil }
         if configs.contains(where: {
-            $0.name == ShareConfig.acceptsDeadLetters && $0.value?.lowercased() == "false"
+            $0.name == TopicProperties.acceptsDeadLetters.name && $0.value?.lowercased() == "false"
         }) {
-            return "the dead-letter topic \(topic) needs \(ShareConfig.acceptsDeadLetters)=true"
+            return "the dead-letter topic \(topic) needs \(TopicProperties.acceptsDeadLetters.name)=true"
         }
         return try isCompacted(topic) == true ? "the dead-letter topic \(topic) must not be compacted" : nil
     }

@@ -2,6 +2,8 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import Configuration
+import CoreProperties
 import Messages
 import Metadata
 package import Vocabulary
@@ -94,7 +96,7 @@ package struct TopicBacklogs {
                 .flatMap { $0.value.positions.map(\.place) })
         let letters = results.filter { result in
             result.configs.contains {
-                $0.name == ShareConfig.acceptsDeadLetters && $0.value?.lowercased() == "true"
+                $0.name == TopicProperties.acceptsDeadLetters.name && $0.value?.lowercased() == "true"
             }
         }.flatMap { session.view.partitions(of: $0.resourceName) }.filter { !redriven.contains($0) }
         if letters.isEmpty { return }

@@ -1,7 +1,9 @@
 import Admin
 import ArgumentParser
+import Assembly
 import ClientRuntime
 import CommandSupport
+import Configuration
 import JSONValues
 import Messages
 import Metadata

@@ -1,7 +1,9 @@
 import ArgumentParser
+import Assembly
 import BrokerRuntime
 import ClientRuntime
 import CommandSupport
+import Configuration
 import Glibc
 import Metadata
 import Quorum

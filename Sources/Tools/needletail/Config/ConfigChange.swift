@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClientRuntime
 import CommandSupport
+import Configuration
 import JSONValues
 import Messages
 import Metadata

@@ -1,8 +1,10 @@
 import Admin
 import ArgumentParser
+import Assembly
 import Client
 import ClientRuntime
 import CommandSupport
+import Configuration
 import Messages
 import Metadata
 import Server

@@ -1,3 +1,4 @@
+import Assembly
 import ClientRuntime
 import CommandSupport
 import CommitLog
@@ -62,7 +63,7 @@ final class Dump {
             report.line("\(path)")
             // The number that starts the name of a segment in a bucket is not an offset of its partition.
             let base = name.dropFirst(20).hasPrefix("-") ? 0 : segmentBase(path)!
-            SegmentDump(dump: report, path: path, base: base, describeEntry: EntryDescription.lines).run()
+            SegmentDump(dump: report, path: path, base: base, describeEntry: { EntryDescription.lines(for: $0, .all) }).run()
         case ".index", ".timeindex", ".txnindex":
             report.line("\(path)")
             IndexDump(dump: report, path: path).run(suffix, base: segmentBase(path))

@@ -1,8 +1,10 @@
 import Admin
 import ArgumentParser
+import Assembly
 import Client
 import ClientRuntime
 import CommandSupport
+import Configuration
 import Messages
 import Metadata
 import PlacementAdmin
@@ -89,7 +91,7 @@ struct TopicAlter: ParsableCommand {
         let response = try session.call(AdminRequests.describeTopicConfigs([name]))
         let known = response.results.flatMap(\.configs).map(\.name)
         for key in deleteConfig {
-            if known.isEmpty || known.contains(key) || ConfigCatalogue.unlistedTopicNames.contains(key) {
+            if known.isEmpty || known.contains(key) || ConfigCatalogue.topic.unlistedNames.contains(key) {
                 print("\(name): \(key) reset to its default")
             } else {
                 complain("warning: unknown topic config '\(key)'")

@@ -48,7 +48,7 @@ final class QuorumHarness {
     /// Starts the brokers, and leaves time for an election.
     func start(_ brokers: Int..., runningForMs: Int64 = 2000) throws {
         for broker in brokers {
-            var config = BrokerConfig()
+            var config = BrokerConfig(.all)
             (config.nodeID, config.quorum) = (voters[broker].id, settings)
             loops[broker] = try BrokerStart(config: config, disks: [disks[broker]], seed: UInt64(broker))
                 .quorumLoop(now: now)

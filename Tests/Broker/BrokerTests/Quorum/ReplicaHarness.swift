@@ -24,7 +24,7 @@ final class ReplicaHarness {
         let identity = DirectoryIdentity(clusterID: "c", nodeID: 1, directoryID: voters[0].directory)
         _ = try LogDirectory.open(disk, identity: identity)
         try QuorumStorage.writeBootstrap(disk: disk, voters: voters)
-        var config = BrokerConfig()
+        var config = BrokerConfig(.all)
         config.quorum.places = voters.dropFirst().map { QuorumSettings.Place(id: $0.id, host: $0.host, port: $0.port) }
         quorum = try BrokerStart(config: config, disks: [disk], seed: 1).quorumLoop(now: now)
         settle()

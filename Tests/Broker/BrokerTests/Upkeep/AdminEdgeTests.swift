@@ -1,3 +1,4 @@
+import Configuration
 import Messages
 import Metadata
 import Testing

@@ -44,7 +44,7 @@ final class BrokerHarness {
         disks: [SimulatedDisk] = [SimulatedDisk()], journals: [SimulatedDisk] = [], _ change: (inout BrokerConfig) -> Void = { _ in }
     ) throws {
         (self.disks, self.journals) = (disks, journals)
-        var config = BrokerConfig()
+        var config = BrokerConfig(.all)
         config.journalBytesMax = 1 << 20
         config.endpoints = [.init(listener: "PLAINTEXT", host: "broker.example", port: 9092)]
         change(&config)

@@ -1,3 +1,5 @@
+import Assembly
+import Configuration
 import HashTreeCollections
 import Messages
 import Metadata

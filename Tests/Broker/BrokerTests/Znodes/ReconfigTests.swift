@@ -21,7 +21,7 @@ struct ReconfigTests {
 
     private func harness() throws -> BrokerHarness {
         try BrokerHarness {
-            $0.zookeeper.isReconfigEnabled = true
+            $0.properties["zookeeper.reconfigEnabled"] = "true"
             $0.zookeeper.superDigest = "super:lK75jTNcA+U9vtVEw5vB51mj/w4="
         }
     }

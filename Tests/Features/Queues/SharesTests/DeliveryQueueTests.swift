@@ -20,7 +20,10 @@ struct DeliveryQueueTests {
     private func makeQueue(records: Int64, _ configure: (inout DeliveryRules) -> Void = { _ in })
         -> DeliveryQueue
     {
-        var rules = DeliveryRules()
+        let configs = EffectiveConfigs(
+            image: ClusterImage(), broker: 1, staticProperties: [:], catalogues: .core)
+        var rules = DeliveryRules(of: "g", configs)
+        rules.backoffMaxMs = 0
         configure(&rules)
         let queue = DeliveryQueue(QueuePosition(), rules: rules)
         for offset in 0..<records { queue.admit(offset, leaderEpoch: 0, dueAt: nil, now: moment(0)) }

@@ -1,4 +1,5 @@
 import BrokerRuntime
+import Configuration
 package import CoordinatorRuntime
 import Coordinators
 import Messages
@@ -61,7 +62,7 @@ package final class ShareCoordinator: CoordinatorDelegate {
     }
 
     package func configure(_ machines: [ShareStateShard]) {
-        let bytesMax = loop.configs.number("share.coordinator.memory.max.bytes")
+        let bytesMax = loop.configs[QueueProperties.coordinatorMemoryMaxBytes]
         for machine in machines { machine.memoryBytesMax = bytesMax }
     }
 

@@ -1,30 +1,39 @@
+package import Configuration
+import HashTreeCollections
 import Metadata
 
 /// The broker's `group.streams.*` properties.
 package struct StreamsSettings: Equatable, Sendable {
-    package var sessionTimeoutMs: Int32 = 45_000
-    package var heartbeatIntervalMs: Int32 = 5000
-    package var initialDelayMs: Int32 = 3000
-    package var assignmentIntervalMs: Int32 = 1000
-    package var standbyReplicas: Int32 = 0
-    package var standbyReplicasMax: Int32 = 2
-    package var sizeMax: Int = .max
+    package var sessionTimeoutMs: Int32
+    package var heartbeatIntervalMs: Int32
+    package var initialDelayMs: Int32
+    package var assignmentIntervalMs: Int32
+    package var standbyReplicas: Int32
+    package var standbyReplicasMax: Int32
+    package var sizeMax: Int
 
-    package init() {}
-
-    /// Reads the values that a group can override.
-    /// - Parameter number: receives the name of a group config.
-    package mutating func read(_ number: (String) -> Int32?) {
-        sessionTimeoutMs = number("streams.session.timeout.ms") ?? sessionTimeoutMs
-        heartbeatIntervalMs = number("streams.heartbeat.interval.ms") ?? heartbeatIntervalMs
-        initialDelayMs = number("streams.initial.rebalance.delay.ms") ?? initialDelayMs
-        assignmentIntervalMs = number("streams.assignment.interval.ms") ?? assignmentIntervalMs
-        standbyReplicas = number("streams.num.standby.replicas") ?? standbyReplicas
+    package init(_ values: some SettingSource = DefaultSettings()) {
+        sessionTimeoutMs = values[GroupProperties.streamsSessionTimeoutMs]
+        heartbeatIntervalMs = values[GroupProperties.streamsHeartbeatIntervalMs]
+        initialDelayMs = values[GroupProperties.streamsInitialRebalanceDelayMs]
+        assignmentIntervalMs = values[GroupProperties.streamsAssignmentIntervalMs]
+        standbyReplicas = values[GroupProperties.streamsNumStandbyReplicas]
+        standbyReplicasMax = values[GroupProperties.streamsMaxStandbyReplicas]
+        sizeMax = values[GroupProperties.streamsMaxSize]
     }
 
     func overridden(by group: String, in image: ClusterImage) -> StreamsSettings {
+        let values = image.config(ConfigResource(.group, group))
+        if values.isEmpty { return self }
+        func read(_ setting: Setting<Int32>, into field: inout Int32) {
+            if let text = values[setting.name] { field = setting.value(from: text) }
+        }
         var own = self
-        own.read { image.number($0, ofGroup: group) }
+        read(GroupProperties.streamsSessionTimeoutMs, into: &own.sessionTimeoutMs)
+        read(GroupProperties.streamsHeartbeatIntervalMs, into: &own.heartbeatIntervalMs)
+        read(GroupProperties.streamsInitialRebalanceDelayMs, into: &own.initialDelayMs)
+        read(GroupProperties.streamsAssignmentIntervalMs, into: &own.assignmentIntervalMs)
+        read(GroupProperties.streamsNumStandbyReplicas, into: &own.standbyReplicas)
         own.standbyReplicas = min(own.standbyReplicas, max(standbyReplicas, standbyReplicasMax))
         return own
     }

@@ -1,5 +1,7 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
+import CoreProperties
 import Metadata
 import Partitions
 import Requests
@@ -56,7 +58,7 @@ final class DeadLetterForwarder {
             return fail(problem)
         }
         guard let topic = loop.topology.topic(named: name), configs.image.topicIDs[name] == topic.id else {
-            return fail("create topic \(name) with \(ShareConfig.acceptsDeadLetters)=true")
+            return fail("create topic \(name) with \(TopicProperties.acceptsDeadLetters.name)=true")
         }
         guard queue.rules.copiesDeadRecords else { return produce(offsets, from: [], to: topic) }
         guard let log = scope.bounds, offsets[offsets.count - 1] < log.highWatermark else { return pause() }

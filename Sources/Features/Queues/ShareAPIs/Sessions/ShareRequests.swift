@@ -1,4 +1,5 @@
 import BrokerRuntime
+import Configuration
 import Messages
 import Metadata
 import Partitions
@@ -18,7 +19,7 @@ package final class ShareRequests {
     private let peers: PeerConnections
     private let partitions: SharePartitions
     private let grants: GrantCache?
-    private lazy var sessionsMax: Int = loop.configs.number("group.share.max.share.sessions")
+    private lazy var sessionsMax: Int = loop.configs[QueueProperties.maxShareSessions]
 
     package init(
         loop: LoopEnvironment, connections: ClientConnections, peers: PeerConnections,

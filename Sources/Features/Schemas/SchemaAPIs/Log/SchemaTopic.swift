@@ -1,9 +1,12 @@
 import BrokerRuntime
 import CommitLog
+import Configuration
+import CoreProperties
 import HashTreeCollections
 import Metadata
 import Partitions
 import Requests
+import SchemaConfiguration
 import SchemaRegistry
 import Vocabulary
 
@@ -46,7 +49,8 @@ final class SchemaTopic {
         let image = loop.topology.image
         guard image.topicIDs[TopicName.schemas] == nil else { return protectIfNeeded() }
         // The controller adds replicas when more brokers register.
-        let factor = min(loop.configs.number("offsets.topic.replication.factor"), image.brokers.count)
+        let factor = min(
+            loop.configs[InternalTopicProperties.offsetsTopicReplicationFactor], image.brokers.count)
         let topic = NewTopic(
             name: TopicName.schemas, partitionCount: 1, replicationFactor: Int16(clamping: factor),
             configs: SchemaConfig.topicConfigs.map { ($0, $1) })

@@ -3,6 +3,7 @@ import HashTreeCollections
 import Messages
 import Metadata
 import Requests
+import SchemaConfiguration
 import SchemaRegistry
 import Vocabulary
 

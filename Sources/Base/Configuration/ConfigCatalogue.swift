@@ -1,0 +1,51 @@
+import Vocabulary
+
+/// The configurations of one kind of resource, by name.
+package struct ConfigCatalogue: Sendable {
+    /// `topic` or `broker`, for messages.
+    package let kind: String
+    package let definitions: [String: ConfigDefinition]
+    /// Sorted, without `unlistedNames`.
+    package let names: [String]
+    /// Described only for the resources that set them, in the order of their declarations.
+    package let unlistedNames: [String]
+
+    package init(_ scope: ConfigDefinition.Scope, from all: [ConfigDefinition]) {
+        let own = all.filter { $0.scope == scope }
+        kind = scope.rawValue
+        definitions = Dictionary(own.map { ($0.name, $0) }) { first, _ in
+            invariantFailed("\(scope) config \(first.name) is defined twice")
+        }
+        names = own.filter(\.isListed).map(\.name).sorted()
+        unlistedNames = own.filter { !$0.isListed }.map(\.name)
+    }
+
+    /// What `name` is. A broker's may stand behind a listener's name, or a listener's and a mechanism's, as in
+    /// `listener.name.internal.plain.sasl.jaas.config` (KIP-103, KIP-226).
+    package subscript(name: String) -> ConfigDefinition? {
+        if let definition = definitions[name] { return definition }
+        guard name.hasPrefix(Self.listenerPrefix) else { return nil }
+        let parts = name.dropFirst(Self.listenerPrefix.utf8.count)
+            .split(separator: ".", maxSplits: 2, omittingEmptySubsequences: false)
+        guard parts.count == 3 else { return nil }
+        let definition = definitions["\(parts[1]).\(parts[2])"] ?? definitions[String(parts[2])]
+        return definition?.isListeners == true ? definition : nil
+    }
+
+    /// How a change of `name` reaches brokers while they run; nil: there is no such configuration.
+    package func reach(of name: String) -> ConfigDefinition.Reach? {
+        guard let definition = self[name] else { return nil }
+        if definition.name == name { return definition.reach }
+        return definition.reach == .clusterWide ? .clusterWide : .perBroker
+    }
+
+    private static let listenerPrefix = "listener.name."
+
+    /// Checks one property.
+    ///
+    /// - Throws: also for a name that does not exist.
+    package func validate(_ name: String, _ value: String) throws(ConfigError) {
+        guard let definition = self[name] else { throw ConfigError("Unknown \(kind) config name: \(name)") }
+        try definition.validate(value)
+    }
+}

@@ -1,0 +1,125 @@
+import Configuration
+import CoreProperties
+import HashTreeCollections
+import Metadata
+import Vocabulary
+
+// The cluster as a whole: its id, its features, its producer ids.
+extension Controller {
+    @_optimize(none)
+    func formatCluster(
+        _ clusterID: String, _ features: [(name: String, level: Int16)]
+    ) throws(MetadataError) -> MetadataDecision {
+        if let id = image.clusterID {
+            throw MetadataError(.invalidRequest, "The cluster is already formatted with cluster ID \(id).")
+        }
+        if clusterID.isEmpty { throw MetadataError(.invalidRequest, "The cluster ID must not be empty.") }
+        let gated = FeatureRange.gated.map(\.name)
+        let levels = features.filter { !gated.contains($0.name) }.sorted { $0.name < $1.name }.flatMap { records(setting: $0.name, to: $0.level) }
+        // Of all brokers from now on, whatever their configuration files say: see `checkInSyncMin`.
+        let inSyncMin = MetadataRecord.configSet(
+            .brokerDefault, name: "min.insync.replicas", value: String(configs[TopicProperties.minInSyncReplicas]))
+        return MetadataDecision(
+            records: [.clusterFormatted(clusterID: clusterID)] + levels + [inSyncMin], reply: .done)
+    }
+
+    /// A block of ids of its own, so that a broker can hand them out without asking (KIP-730).
+    func allocateProducerIDs(_ id: BrokerID, _ epoch: Int64) throws(MetadataError) -> MetadataDecision {
+        _ = try registered(id, epoch)
+        let first = image.nextProducerID
+        let (next, overflow) = first.addingReportingOverflow(Int64(Self.producerIDsPerBlock))
+        if overflow {
+            throw MetadataError(
+                .unknownServerError, "Exhausted all producerIds as the next block's end is too large.")
+        }
+        return MetadataDecision(
+            records: [.producerIDsAllocated(to: id, epoch: epoch, next: next)],
+            reply: .producerIDsAllocated(first: first, count: Self.producerIDsPerBlock))
+    }
+
+    @_optimize(none)
+    func updateFeatures(_ updates: [FeatureUpdate], validateOnly: Bool) throws(MetadataError) -> MetadataDecision {
+        var records: [MetadataRecord] = []
+        for update in updates {
+            let level = image.features[update.name] ?? 0
+            do throws(MetadataError) {
+                let decision = try setFeature(update.name, update.level)
+                if update.level < level, !update.allowsDowngrade {
+                    throw MetadataError(
+                        .invalidUpdateVersion,
+                        "Invalid update version \(update.level) for feature \(update.name). Can't downgrade the version of this feature "
+                            + "without setting the upgrade type to either safe or unsafe downgrade.")
+                }
+                // Finalizing cannot be undone, so a request to downgrade must never do it.
+                if update.name == MetadataVersion.feature, update.allowsDowngrade, !decision.records.isEmpty {
+                    throw MetadataError(
+                        .invalidUpdateVersion,
+                        "Invalid update version \(update.level) for feature \(update.name). A downgrade cannot raise the level; "
+                            + "request an upgrade.")
+                }
+                records += decision.records
+            } catch {
+                throw MetadataError(
+                    error.code, "The update failed for all features since the following feature had an error: \(error.message)")
+            }
+        }
+        return MetadataDecision(records: validateOnly ? [] : records, reply: .done)
+    }
+
+    /// A level that every registered broker can work at (KIP-584).
+    @_optimize(none)
+    func setFeature(_ name: String, _ level: Int16) throws(MetadataError) -> MetadataDecision {
+        let refuse = { (why: String) in
+            MetadataError(
+                .invalidUpdateVersion, "Invalid update version \(level) for feature \(name). \(why)")
+        }
+        if name.isEmpty { throw refuse("The feature name must not be empty.") }
+        if level < 0 { throw refuse("The level must not be negative.") }
+        let isMetadata = name == MetadataVersion.feature
+        let current = isMetadata ? image.metadataVersion.rawValue : image.features[name] ?? 0
+        if name == FeatureRange.eligibleLeadersVersion, image.metadataVersion < .optionalEligibleLeaders {
+            if level == 1 { return MetadataDecision(reply: .done) }
+            throw refuse("It cannot be changed at this metadata.version. Run: needletail cluster upgrade --finalize")
+        }
+        // Kafka's tools send back the level that they were shown. That must never finalize an upgrade.
+        if isMetadata, level == MetadataVersion.kafkaLevel {
+            if image.metadataVersion == .latest { return MetadataDecision(reply: .done) }
+            throw refuse("Needletail's own upgrade is not finalized. Run: needletail cluster upgrade --finalize")
+        }
+        if name == FeatureRange.kraft.name {
+            if level == FeatureRange.kraft.max { return MetadataDecision(reply: .done) }
+            throw refuse("The quorum is always dynamic, so the level is always \(FeatureRange.kraft.max).")
+        }
+        if current == level { return MetadataDecision(reply: .done) }
+        if isMetadata, level < current { throw refuse("A finalized metadata.version cannot be downgraded.") }
+        for gate in FeatureRange.gated where gate.name == name && level > 0 && image.metadataVersion < gate.version {
+            throw refuse("It needs metadata.version \(gate.version.rawValue). Run: needletail cluster upgrade --finalize")
+        }
+        for broker in image.nodesByID where level > 0 {
+            let role = image.controllers[broker.id] == nil ? "Broker" : "Controller"
+            guard let range = broker.features.first(where: { $0.name == name }) else {
+                let remedy = isMetadata ? " Upgrade it, or unregister it if it is permanently gone." : ""
+                throw refuse("\(role) \(broker.id) does not support this feature.\(remedy)")
+            }
+            if level < range.min || level > range.max {
+                throw refuse("\(role) \(broker.id) only supports versions \(range.min)-\(range.max)")
+            }
+        }
+        if isMetadata, level > MetadataVersion.latest.rawValue {
+            throw refuse("The controller supports levels up to \(MetadataVersion.latest.rawValue).")
+        }
+        return MetadataDecision(records: records(setting: name, to: level), reply: .done)
+    }
+
+    private func records(setting name: String, to level: Int16) -> [MetadataRecord] {
+        var records = [MetadataRecord.featureSet(name: name, level: level)]
+        guard name == MetadataVersion.feature else { return records }
+        for gate in FeatureRange.gated where image.metadataVersion < gate.version && level >= gate.version.rawValue {
+            records.append(.featureSet(name: gate.name, level: 1))
+        }
+        guard image.history == nil else { return records }
+        if level == MetadataVersion.initial.rawValue { return [] }
+        var chance = self.chance
+        return records + [.historyStarted(ClusterHistory(id: UUID128(using: &chance), recoveries: 0))]
+    }
+}

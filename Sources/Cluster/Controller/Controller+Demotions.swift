@@ -1,0 +1,57 @@
+import HashTreeCollections
+package import Metadata
+package import Vocabulary
+
+extension Controller {
+    /// How well a replica could lead, best first.
+    private enum Fitness: Comparable {
+        case healthy, usable, impaired
+    }
+
+    /// Moves leaderships away from demoted brokers, and removes these from the ISRs that they would hold back.
+    /// Only ISR members are elected, so no committed record is at risk.
+    ///
+    /// - Parameter silent: brokers that have stopped reporting. Nothing may come to depend on them.
+    package func enforceDemotions(silent: Set<BrokerID>) -> [MetadataRecord] {
+        let demoted = image.demotions.keys.filter { image.brokers[$0]?.isFenced == false }
+        if demoted.isEmpty { return [] }
+        var rules = RulesByTopic(configs, restartedUnclean: nil)
+        let affected = image.partitions { _, state in
+            state.isr.count > 1 && state.leader != .none && state.isr.contains(where: demoted.contains)
+        }
+        return affected.compactMap { key, state in
+            var next = successor(in: state, silent: silent).map(state.led(by:)) ?? state
+            let rest = state.isr.filter { !image.mustLeaveISR($0, of: next) }
+            let topicRules = rules[key.topic]
+            if rest.count < state.isr.count,
+                rest.count(where: { !silent.contains($0) }) >= state.earlyRemovalFloor(topicRules.inSyncMin)
+            {
+                next = next.settled(isr: rest, topicRules)
+            }
+            return PartitionChange(from: state, to: next).map { .partitionChanged(key, $0) }
+        }
+    }
+
+    private func successor(in state: PartitionState, silent: Set<BrokerID>) -> BrokerID? {
+        guard
+            image.demotions[state.leader]?.coversLeaders(in: state.directory(on: state.leader) ?? .zero)
+                == true
+        else { return nil }
+        let candidates = state.isr.filter { !silent.contains($0) }
+        guard let best = candidates.min(by: { fitness(of: $0, state) < fitness(of: $1, state) }) else {
+            return nil
+        }
+        return fitness(of: best, state) < fitness(of: state.leader, state) ? best : nil
+    }
+
+    private func fitness(of id: BrokerID, _ state: PartitionState) -> Fitness {
+        let directory = state.directory(on: id) ?? ReplicaDirectory.lost
+        guard let broker = image.brokers[id], broker.holdsReplicas(in: directory),
+            !broker.fullDirectories.contains(directory)
+        else { return .impaired }
+        guard let demotion = image.demotions[id], demotion.coversLeaders(in: directory) else {
+            return broker.isStrained(directory) ? .usable : .healthy
+        }
+        return demotion.impairsService && !demotion.isRecovering ? .impaired : .usable
+    }
+}

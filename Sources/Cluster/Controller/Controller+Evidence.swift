@@ -1,0 +1,64 @@
+import HashTreeCollections
+package import Metadata
+package import Vocabulary
+
+// What brokers report about their storage, from `MetadataVersion.verifiedStorage` on.
+extension Controller {
+    /// Keeps a broker's reports in memory. To be called before `reportLogs` is decided.
+    ///
+    /// - Parameter waitMs: how long an election waits for absent replicas.
+    package mutating func collect(
+        _ reports: [LogReport], from id: BrokerID, epoch: Int64, at now: Instant, waitMs: Int64
+    ) {
+        guard let broker = image.brokers[id], broker.epoch == epoch else { return }
+        for report in reports {
+            guard let state = image.partitions[report.partition], state.leader == .none,
+                state.leaderEpoch == report.leaderEpoch
+            else { continue }
+            evidence.add(report, from: broker, at: now, waitMs: waitMs)
+        }
+    }
+
+    /// Elects leaders where the evidence is sufficient, and demotes those that a follower found incomplete.
+    func reportLogs(_ id: BrokerID, _ epoch: Int64, _ reports: [LogReport]) throws(MetadataError)
+        -> MetadataDecision
+    {
+        let broker = try registered(id, epoch)
+        try image.require(.verifiedStorage)
+        var draft = Draft(image)
+        var rules = RulesByTopic(configs, restartedUnclean: nil)
+        for report in reports where broker.isActive {
+            let key = report.partition
+            guard let state = draft.image.partitions[key], state.leaderEpoch == report.leaderEpoch,
+                let directory = state.directory(on: id)
+            else { continue }
+            var topicRules = rules[key.topic]
+            if state.leader == .none {
+                topicRules.winner = winner(of: key, state, topicRules)
+                if topicRules.winner != nil { settle(key, state, isr: state.isr, topicRules, in: &draft) }
+            } else if report.condition == .refusedTruncation, broker.has(directory) {
+                settle(key, state, isr: [], topicRules, in: &draft)
+            }
+        }
+        return MetadataDecision(records: draft.records, reply: .done, isAtomic: false)
+    }
+
+    func winner(of key: TopicIDPartition, _ state: PartitionState, _ rules: ElectionRules) -> EvidenceElection
+        .Winner?
+    {
+        EvidenceElection(state, evidence.entries(of: key, state, in: image), rules, in: image).winner
+    }
+
+    /// The broker has durably written its epoch into these directories.
+    func recordStorageEpoch(
+        _ id: BrokerID, _ epoch: Int64, _ directories: [UUID128]
+    ) throws(MetadataError) -> MetadataDecision {
+        if image.controllers[id]?.epoch != epoch { _ = try registered(id, epoch) }
+        try image.require(.verifiedStorage)
+        // A separate `metadata.log.dir` is not part of the registration, because it holds no replicas.
+        let others = image.nodesByID.filter { $0.id != id }.flatMap(\.directories)
+        let changed = directories.filter { !others.contains($0) && image.storageEpochs[$0] != epoch }
+        return MetadataDecision(
+            records: changed.map { .storageEpochSet(directory: $0, epoch: epoch) }, reply: .done)
+    }
+}

@@ -1,0 +1,180 @@
+import HashTreeCollections
+import Metadata
+import Vocabulary
+
+// Partitions that move to other brokers (KIP-455), and elections that an operator asks for (KIP-460).
+extension Controller {
+    /// Each partition's replicas become those that are named: new ones copy first, then the old ones go. Nil cancels that.
+    func reassignPartitions(_ moves: [Reassignment], allowsFactorChange: Bool) -> MetadataDecision {
+        var draft = Draft(image)
+        var rules = RulesByTopic(configs, restartedUnclean: nil)
+        let results = moves.map { move in
+            do throws(MetadataError) {
+                try draft.attempt { (draft) throws(MetadataError) in
+                    try reassign(move, allowsFactorChange, &rules, in: &draft)
+                }
+                return PartitionAnswer(topic: move.topic, partition: move.partition)
+            } catch {
+                return PartitionAnswer(topic: move.topic, partition: move.partition, error: error)
+            }
+        }
+        return MetadataDecision(records: draft.records, reply: .partitionsAnswered(results), isAtomic: false)
+    }
+
+    private func reassign(
+        _ move: Reassignment, _ allowsFactorChange: Bool, _ rules: inout RulesByTopic, in draft: inout Draft
+    ) throws(MetadataError) {
+        guard let topic = draft.image.topicIDs[move.topic] else {
+            throw MetadataError(.unknownTopicOrPartition, "Unable to find a topic named \(TopicName.shown(move.topic)).")
+        }
+        let key = TopicIDPartition(topic: topic, partition: move.partition)
+        guard let state = draft.image.partitions[key] else {
+            throw MetadataError(.unknownTopicOrPartition, "Unable to find partition \(move.topic):\(move.partition).")
+        }
+        var next = state
+        if let target = move.replicas {
+            try checkReplicas(target, of: state)
+            let current = state.replicas.count - state.adding.count
+            if !allowsFactorChange, target.count != current {
+                throw MetadataError(
+                    .invalidReplicationFactor,
+                    "The replication factor is changed from \(current) to \(target.count)")
+            }
+            next.move(to: target) { draft.image.brokers[$0]?.defaultDirectory ?? ReplicaDirectory.unassigned }
+        } else {
+            guard state.isMoving else { throw MetadataError(.noReassignmentInProgress, "No partition reassignment is in progress.") }
+            next.moveBack()
+            guard !next.isr.isEmpty || rules[topic].allowsUnclean else {
+                throw MetadataError(
+                    .invalidReplicaAssignment,
+                    "Unable to revert partition assignment for \(move.topic):\(move.partition) because it would require an unclean "
+                        + "leader election.")
+            }
+        }
+        settle(key, state, to: next, rules[topic], in: &draft)
+    }
+
+    private func checkReplicas(_ brokers: [BrokerID], of state: PartitionState) throws(MetadataError) {
+        let begin = "The manual partition assignment includes"
+        if brokers.isEmpty { throw MetadataError(.invalidReplicaAssignment, "\(begin) an empty replica list.") }
+        for broker in brokers.sorted() where image.brokers[broker] == nil {
+            throw MetadataError(.invalidReplicaAssignment, "\(begin) broker \(broker), but no such broker is registered.")
+        }
+        if let broker = Self.repeated(brokers).min() {
+            throw MetadataError(.invalidReplicaAssignment, "\(begin) the broker \(broker) more than once.")
+        }
+        for broker in brokers.sorted() where !state.replicas.contains(broker) { try checkCordon(broker) }
+    }
+
+    // MARK: - Elections
+
+    /// - Parameter partitions: nil: all that need it.
+    func electLeaders(_ partitions: [PartitionName]?, unclean: Bool) -> MetadataDecision {
+        var draft = Draft(image)
+        var rules = RulesByTopic(configs, restartedUnclean: nil)
+        var results: [PartitionAnswer] = []
+        let asked = partitions ?? image.topicsByName.flatMap { topic in
+            image.partitions.states(of: topic.id).enumerated().compactMap { index, state in
+                state.needsElection(unclean: unclean) ? PartitionName(topic: topic.name, partition: Int32(index)) : nil
+            }
+        }
+        for name in asked {
+            do throws(MetadataError) {
+                try elect(name, unclean, &rules, in: &draft)
+                results.append(PartitionAnswer(topic: name.topic, partition: name.partition))
+            } catch {
+                if partitions == nil, error.code == .electionNotNeeded { continue }
+                results.append(PartitionAnswer(topic: name.topic, partition: name.partition, error: error))
+            }
+        }
+        return MetadataDecision(records: draft.records, reply: .partitionsAnswered(results), isAtomic: false)
+    }
+
+    private func elect(
+        _ name: PartitionName, _ unclean: Bool, _ rules: inout RulesByTopic, in draft: inout Draft
+    ) throws(MetadataError) {
+        guard let topic = draft.image.topicIDs[name.topic] else {
+            throw MetadataError(.unknownTopicOrPartition, "No such topic as \(TopicName.shown(name.topic))")
+        }
+        let key = TopicIDPartition(topic: topic, partition: name.partition)
+        guard let state = draft.image.partitions[key] else {
+            throw MetadataError(.unknownTopicOrPartition, "No such partition as \(name.topic)-\(name.partition)")
+        }
+        guard state.needsElection(unclean: unclean) else {
+            throw MetadataError(.electionNotNeeded, "Leader election not needed for topic partition.")
+        }
+        var electionRules = rules[topic]
+        var next = state
+        if unclean {
+            (electionRules.allowsUnclean, electionRules.allowsEmptied) = (true, true)
+            electionRules.winner = winner(of: key, state, electionRules)
+            next = state.settled(isr: state.isr, electionRules)
+            guard next.leader != .none else {
+                throw MetadataError(.eligibleLeadersNotAvailable, "No eligible leaders are available for the partition.")
+            }
+            // The new leader may be all that a reassignment waited for, and then no ISR change follows to complete it.
+            next = next.settled(isr: next.isr, rules[topic])
+        } else {
+            guard let led = state.ledByPreferred(electionRules) else {
+                throw MetadataError(.preferredLeaderNotAvailable, "The preferred leader was not available.")
+            }
+            next = led
+        }
+        if let change = PartitionChange(from: state, to: next) { draft.add(.partitionChanged(key, change)) }
+    }
+}
+
+extension PartitionState {
+    /// It is to be on these brokers, in that order of preference. The old ones stay until the new ones are in sync.
+    mutating func move(to target: [BrokerID], directory: (BrokerID) -> UUID128) {
+        let places = Dictionary(zip(replicas, directories)) { first, _ in first }
+        let leaving = replicas.filter { !target.contains($0) }.sorted()
+        let coming = target.filter { !replicas.contains($0) }.sorted()
+        replicas = target + leaving
+        directories = replicas.map { places[$0] ?? directory($0) }
+        isr = replicas.filter(isr.contains)
+        // It may be moving already: what came for an earlier target is still new, and who was to go may be wanted again.
+        removing = leaving
+        adding = Set(adding + coming).sorted()
+    }
+
+    /// As it was before.
+    mutating func moveBack() {
+        let new = adding
+        keep { !new.contains($0) }
+        (adding, removing) = ([], [])
+    }
+
+    /// Once all that are to stay are in sync, the others go.
+    mutating func finishMove() {
+        guard isMoving else { return }
+        let staying = replicas.filter { !removing.contains($0) }
+        guard adding.allSatisfy({ removing.contains($0) || isr.contains($0) }), isr.contains(where: staying.contains) else { return }
+        // Lowering the replication factor must not delete in-sync replicas in favour of lagging ones.
+        if adding.count < removing.count, !staying.allSatisfy(isr.contains) { return }
+        keep(staying.contains)
+        (adding, removing) = ([], [])
+    }
+
+    private mutating func keep(_ stays: (BrokerID) -> Bool) {
+        let rest = zip(replicas, directories).filter { stays($0.0) }
+        replicas = rest.map(\.0)
+        directories = rest.map(\.1)
+        isr = isr.filter(stays)
+        eligibleLeaders = eligibleLeaders.filter(stays)
+    }
+
+    /// - Returns: nil when the first replica cannot lead now.
+    func ledByPreferred(_ rules: ElectionRules) -> PartitionState? {
+        guard let first = replicas.first, isr.contains(first), rules.isWell(first, directories[0]) else { return nil }
+        return led(by: first)
+    }
+
+    /// - Parameter id: in the ISR.
+    func led(by id: BrokerID) -> PartitionState {
+        var next = self
+        next.leader = id
+        next.leaderEpoch = LeaderEpoch(leaderEpoch.value + 1)
+        return next
+    }
+}

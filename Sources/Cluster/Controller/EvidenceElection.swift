@@ -1,0 +1,140 @@
+import HashTreeCollections
+import Metadata
+import Vocabulary
+
+/// Chooses the leader of a partition whose ISR has no live member, by comparing the replicas' logs.
+///
+/// A candidate is a member of the ISR or ELR: it had every committed record when its broker stopped. At most one
+/// replica is assumed to have lost records unnoticed since, so the better of two candidates is complete.
+struct EvidenceElection {
+    typealias Entry = ElectionEvidence.Entry
+
+    struct Winner {
+        let broker: BrokerID
+        /// Committed records may be lost, and followers may truncate them.
+        let isUnclean: Bool
+        /// An absent or corrupt replica may hold committed records that the winner lacks.
+        let isUnverified: Bool
+        /// Replicas that provably lack committed records.
+        let incomplete: [BrokerID]
+    }
+
+    private let state: PartitionState
+    private let rules: ElectionRules
+    private let reports: [Entry]
+    /// The reports of replicas that could lead, those on healthy disks first.
+    private let electable: [Entry]
+    /// The replicas that have not reported, and those among them whose brokers are registered.
+    private let silent: [BrokerID]
+    private let expected: [BrokerID]
+
+    init(_ state: PartitionState, _ reports: [Entry], _ rules: ElectionRules, in image: ClusterImage) {
+        self.state = state
+        self.rules = rules
+        self.reports = reports
+        let place = { (entry: Entry) in state.directory(on: entry.broker) ?? ReplicaDirectory.lost }
+        let usable = reports.filter { $0.log.condition != .corrupt && rules.isLive($0.broker, place($0)) }
+        electable =
+            usable.filter { rules.isWell($0.broker, place($0)) }
+            + usable.filter { !rules.isWell($0.broker, place($0)) }
+        silent = state.replicas.filter { id in !reports.contains { $0.broker == id } }
+        expected = silent.filter { image.brokers[$0] != nil }
+    }
+
+    /// Nil while the evidence is not sufficient.
+    var winner: Winner? {
+        let candidates = electable.filter { isCandidate($0.broker) }
+        guard let candidate = mostComplete(candidates) else { return winnerWithoutCandidate }
+        // A candidate that has dropped its tail confirms nothing.
+        let isCertain =
+            candidates.count { !$0.log.mayBeIncomplete } > 1 || candidate.log.condition == .verified
+        let awaited = expected.filter { !isCertain || isLive($0) }
+        guard awaited.isEmpty || candidate.hasWaited || rules.allowsEmptied else { return nil }
+
+        let challengers = electable.filter { entry in
+            !isCandidate(entry.broker) && followsUncleanElection(entry.log)
+                && candidates.allSatisfy { isBetter(entry, than: $0) }
+                && (!isCertain || hasCommitted(entry.log, missingFrom: candidate.log))
+        }
+        let best = mostComplete(challengers) ?? candidate
+        // The histories have forked, and one must go. Without the mark the follower would refuse again.
+        let overrulesRefusal = electable.contains {
+            $0.log.condition == .refusedTruncation && $0.broker != best.broker
+                && (best.broker == state.lastKnownLeader || hasCommitted($0.log, missingFrom: best.log))
+        }
+        return winner(best, isUnclean: overrulesRefusal, isCertain: isCertain)
+    }
+
+    private var winnerWithoutCandidate: Winner? {
+        guard let best = mostComplete(electable) else { return nil }
+        // A running candidate is about to report.
+        if silent.contains(where: { isCandidate($0) && isLive($0) }) { return nil }
+        let isCandidateAbsent = silent.contains(where: isCandidate)
+        let hasAllReports = expected.isEmpty && !isCandidateAbsent
+        let isLossKnown = reports.contains {
+            $0.log.highWatermark > best.log.end && ($0.log.epochs.isEmpty || followsUncleanElection($0.log))
+        }
+        // A dropped tail does not count, because a power loss can tear the same write on every replica.
+        let lostCount = reports.count - electable.count { $0.log.condition != .refilling }
+        // With write caching, every replica may have lost its tail to a power failure.
+        if hasAllReports, lostCount <= 1, !isLossKnown || rules.cachesWrites {
+            return winner(best, isUnclean: rules.cachesWrites)
+        }
+        // No replica can have more than the last leader had (KIP-966).
+        let isLastLeaderBack = !isCandidateAbsent && electable.contains { $0.broker == state.lastKnownLeader }
+        guard rules.allowsUnclean || isLastLeaderBack else { return nil }
+        return hasAllReports || best.hasWaited || rules.allowsEmptied ? winner(best, isUnclean: true) : nil
+    }
+
+    private func winner(_ best: Entry, isUnclean: Bool, isCertain: Bool = false) -> Winner {
+        let committed = min(best.log.highWatermark, best.log.end)
+        let incomplete = reports.filter { $0.log.commonEnd(with: best.log) ?? $0.log.end < committed }
+        // The high watermark that such a replica reports can be seconds old. A dropped tail does not count, because
+        // a power loss can tear the same write on every replica.
+        let hasUnreadLog =
+            (!isCertain || !isCandidate(best.broker))
+            && reports.contains { $0.log.condition == .corrupt || $0.log.condition == .refilling }
+        return Winner(
+            broker: best.broker, isUnclean: isUnclean,
+            isUnverified: !isCertain && !silent.isEmpty || hasUnreadLog,
+            incomplete: incomplete.map(\.broker))
+    }
+
+    private func isLive(_ id: BrokerID) -> Bool {
+        rules.isLive(id, state.directory(on: id) ?? ReplicaDirectory.lost)
+    }
+
+    // MARK: - Comparing logs
+
+    private func isCandidate(_ id: BrokerID) -> Bool {
+        state.isr.contains(id) || state.eligibleLeaders.contains(id)
+    }
+
+    private func mostComplete(_ entries: [Entry]) -> Entry? {
+        entries.first.map { first in entries.dropFirst().reduce(first) { isBetter($1, than: $0) ? $1 : $0 } }
+    }
+
+    /// The last epoch alone cannot decide between diverged logs: a leader can commit records of older epochs
+    /// without writing any of its own, while a deposed leader keeps an uncommitted tail of a newer epoch.
+    private func isBetter(_ a: Entry, than b: Entry) -> Bool {
+        if a.log.commonEnd(with: b.log) == min(a.log.end, b.log.end) { return a.log.end > b.log.end }
+        let hasProof = hasCommitted(a.log, missingFrom: b.log)
+        if hasProof != hasCommitted(b.log, missingFrom: a.log) { return hasProof }
+        if !hasProof, isCandidate(a.broker) != isCandidate(b.broker) { return isCandidate(a.broker) }
+        return a.log.lastEpoch > b.log.lastEpoch
+    }
+
+    private func hasCommitted(_ log: LogReport, missingFrom other: LogReport) -> Bool {
+        guard followsUncleanElection(log) else { return false }
+        let committed = min(log.highWatermark, log.end)
+        if let common = log.commonEnd(with: other) { return committed > common }
+        // What they shared may be older than the reported epochs, or removed by retention.
+        return committed > (other.lastEpoch > log.lastEpoch ? other.end : min(other.highWatermark, other.end))
+    }
+
+    /// An unclean election gave up whatever older logs hold beyond the new leader's.
+    /// An epoch that this cluster has not reached comes from another history.
+    private func followsUncleanElection(_ log: LogReport) -> Bool {
+        log.lastEpoch <= state.leaderEpoch && state.uncleanEpoch.map { log.lastEpoch >= $0 } ?? true
+    }
+}

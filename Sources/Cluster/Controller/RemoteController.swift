@@ -1,0 +1,130 @@
+import HashTreeCollections
+import Metadata
+import Vocabulary
+
+/// Decides the commands of tiered storage.
+struct RemoteController {
+    let controller: Controller
+
+    private var image: ClusterImage { controller.image }
+
+    @_optimize(none)
+    func decide(_ command: RemoteCommand, at now: Timestamp) throws(MetadataError) -> [MetadataRecord] {
+        try image.require(.tieredStorage)
+        var schedule = image.remote.schedule
+        switch command {
+        case .commit(let key, let epoch, let previous, let state):
+            return [.remote(.log(key, try commit(state, after: previous, to: try log(key, ledIn: epoch))))]
+        case .trim(let key, let epoch, let start):
+            let old = try log(key, ledIn: epoch)
+            return start > old.start ? [.remote(.log(key, old.trimmed(to: start)))] : []
+        case .restore(let history, let records, let isLast):
+            return try RestoreController(controller: controller).restore(
+                records, from: history, isLast: isLast)
+        case .ownSources:
+            schedule.deletions += 1
+            return [.remote(.schedule(schedule))]
+                + image.remote.sources.map {
+                    var source = $0
+                    source.isOwned = true
+                    return .remote(.source(source))
+                }
+        case .markStore(let marker): schedule.marker = schedule.marker ?? marker
+        case .resetStore(let marker):
+            guard schedule.marker == marker else { return [] }
+            schedule.fail("the bucket was reset")
+            (schedule.marker, schedule.isCollected) = (nil, true)
+            return [.remote(.schedule(schedule))] + image.remote.recordsForgettingOwnStore
+        case .beginPoint(let nonce): begin(&schedule, nonce: nonce, at: now)
+        case .completePhase(let id, let phase, let broker, let part):
+            guard schedule.attempt?.id == id, schedule.phase == phase, phase != .writing,
+                schedule.pending.contains(broker)
+            else { return [] }
+            schedule.pending.removeAll { $0 == broker }
+            if let part { schedule.attempt?.parts.append(part) }
+            if schedule.pending.isEmpty {
+                enter(RestoreSchedule.Phase(rawValue: phase.rawValue + 1), &schedule)
+            }
+        case .failPoint(let id, let reason, let isForked):
+            guard schedule.attempt?.id == id, schedule.phase != nil || isForked else { return [] }
+            schedule.fail(reason)
+            schedule.isForked = schedule.isForked || isForked
+        case .finishPoint(let id, let digest, let shortfall):
+            guard var point = schedule.attempt, point.id == id, schedule.phase == .writing else { return [] }
+            if let digest {
+                point.digest = digest
+                let (completeID, completeTime) = (schedule.completeID, schedule.completeTime ?? 0)
+                schedule.partial = shortfall.map {
+                    .init(shortfall: $0, completeID: completeID, completeTime: completeTime)
+                }
+                (schedule.newest, schedule.isCollected) = (point, false)
+            }
+            schedule.unconfirmed = []
+            schedule.newest?.time = point.time
+            (schedule.attempt, schedule.phase, schedule.pending, schedule.problem) = (nil, nil, [], nil)
+        case .collected(let id): if schedule.newest?.id == id { schedule.isCollected = true }
+        }
+        return schedule == image.remote.schedule ? [] : [.remote(.schedule(schedule))]
+    }
+
+    private func log(_ key: TopicIDPartition, ledIn epoch: LeaderEpoch) throws(MetadataError)
+        -> RemoteLogState
+    {
+        guard let topic = image.topics[key.topic], let state = image.partitions[key] else {
+            throw MetadataError(.unknownTopicOrPartition, "The topic was deleted.")
+        }
+        guard state.leaderEpoch == epoch || Canary.acceptsDeposedUploads.isChosen else {
+            throw MetadataError(.notLeaderOrFollower, "The partition's leader has changed.")
+        }
+        guard image.isTiered(topic.name) else {
+            throw MetadataError(.notLeaderOrFollower, "Tiered storage was turned off for the topic.")
+        }
+        return image.remote[key] ?? RemoteLogState()
+    }
+
+    private func commit(_ state: RemoteLogState, after previous: ObjectName?, to old: RemoteLogState)
+        throws(MetadataError) -> RemoteLogState
+    {
+        // The objects of a first upload may have been collected if a complete restore point lacks them.
+        let isLate =
+            previous == nil
+            && state.manifest?.name.metadataOffset ?? .max < image.remote.schedule.completeID
+        guard old.manifest?.name == previous && !isLate || Canary.acceptsDeposedUploads.isChosen,
+            !image.remote.schedule.isForked
+        else {
+            throw MetadataError(.invalidUpdateVersion, "The remote log has changed during the upload.")
+        }
+        var next = state.trimmed(to: old.start)
+        next.restoredEnd = old.restoredEnd
+        return next
+    }
+
+    @_optimize(none)
+    private func begin(_ schedule: inout RestoreSchedule, nonce: UInt64, at now: Timestamp) {
+        guard schedule.phase == nil, schedule.restoring == nil, !schedule.isForked else { return }
+        schedule.attempt = RestoreSchedule.Point(
+            id: image.lastOffset.value + 1, nonce: nonce, time: now,
+            deletions: schedule.deletions)
+        enter(.holdingCommits, &schedule)
+        // The brokers then decide whether the point may be partial.
+        if image.metadataVersion >= .retainedPoints { return }
+        for (key, _) in image.partitions(where: { $1.leader == .none }) {
+            guard let topic = image.topics[key.topic],
+                topic.isInternal || image.isTiered(topic.name)
+            else { continue }
+            return schedule.fail("\(topic.name)-\(key.partition) has no leader")
+        }
+    }
+
+    private func enter(_ phase: RestoreSchedule.Phase?, _ schedule: inout RestoreSchedule) {
+        schedule.phase = phase
+        if phase == .writing, let name = schedule.attempt?.name {
+            schedule.unconfirmed = (schedule.unconfirmed + [name]).suffix(RestoreSchedule.unconfirmedMax)
+        }
+        schedule.pending =
+            phase == .writing
+            ? image.restorePointWriter.map { [$0] } ?? []
+            : image.brokersByID.filter { !$0.isFenced }.map(\.id)
+        if schedule.pending.isEmpty { schedule.fail("no broker is running") }
+    }
+}

@@ -1,0 +1,116 @@
+import Configuration
+import CoreProperties
+import HashTreeCollections
+package import Metadata
+import Vocabulary
+
+/// The rules for the topic configs of tiered storage (KIP-405, KIP-950).
+package enum TieringConfig: ConfigRules {
+    private static let systemEnable: String = NodeProperties.remoteStorageEnable.name
+    private static let url: String = NodeProperties.remoteStorageURL.name
+    private static let enable: String = TopicProperties.remoteStorageEnable.name
+    private static let deleteOnDisable: String = TopicProperties.remoteLogDeleteOnDisable.name
+    private static let download: String = TopicProperties.remoteStorageDownload.name
+
+    package static func check(_ proposal: ProposedConfigs) throws(MetadataError) -> [MetadataRecord] {
+        let (name, configs) = (proposal.resource.name, proposal.configs)
+        if proposal.changed.contains("log.cleanup.policy") {
+            try checkDefaultPolicy(from: configs, to: proposal.configsAfterChange)
+        }
+        guard proposal.resource.kind == .topic,
+            configs.image.topicIDs[name] != nil || proposal.new[enable] != nil
+        else { return [] }
+        return try checkChange(of: name, from: proposal.old, to: proposal.new, configs)
+    }
+
+    private static func isOn(_ value: String?) -> Bool {
+        value.map { ConfigDefinition.trimmed($0).lowercased() } == "true"
+    }
+
+    /// - Returns: the records that delete the remote data of a topic whose tiering is turned off.
+    private static func checkChange(
+        of topic: String, from old: ConfigValues, to new: ConfigValues, _ configs: EffectiveConfigs
+    ) throws(MetadataError) -> [MetadataRecord] {
+        if isOn(new[enable]), !isOn(old[enable]) {
+            try configs.image.require(.tieredStorage)
+            guard configs.hasRemoteStorage else {
+                throw MetadataError(
+                    .invalidConfig,
+                    "Tiered storage is disabled. Set \(systemEnable)=true and \(url) on every broker and controller."
+                )
+            }
+        }
+        let keys =
+            configs.image.topic(named: topic).map { topic in
+                (0..<topic.partitionCount).map { TopicIDPartition(topic: topic.id, partition: $0) }
+            } ?? []
+        let uploaded = keys.filter { configs.image.remote[$0]?.manifest != nil }
+        // Earlier releases accepted any combination, without effect.
+        guard configs.hasRemoteStorage || !uploaded.isEmpty else { return [] }
+        if TopicPolicy.isTiered(topic, config: { new[$0] }) {
+            let settings = configs.topicDefaults().overridden(by: new)
+            if isOn(old[enable]), settings.cleanupCompact != configs.topicSettings(topic).cleanupCompact,
+                uploaded.first.flatMap({ configs.image.remote[$0]?.manifest?.isBackup })
+                    != settings.cleanupCompact
+            {
+                throw MetadataError(
+                    .invalidConfig, "Compaction cannot be turned on or off while \(enable) is true.")
+            }
+            if settings.cleanupCompact, settings.isRemoteCopyDisabled {
+                throw MetadataError(
+                    .invalidConfig,
+                    "A compacted topic cannot have remote.log.copy.disable=true: deleted keys would stay in its backup."
+                )
+            }
+            // A default may have changed under the topic, which must not keep it from leaving tiering.
+            if !settings.cleanupCompact, !isOn(new[download]) || isOn(old[download]) && new != old {
+                try checkRetention(settings)
+            }
+            return []
+        }
+        guard TopicPolicy.isTiered(topic, config: { old[$0] }) else { return [] }
+        guard isOn(new[deleteOnDisable]) else {
+            throw MetadataError(
+                .invalidConfig,
+                "Turning \(enable) off deletes the remote data, and needs \(deleteOnDisable)=true. To download it first, run 'needletail topic disable-tiering'. To keep it and stop uploading, set remote.log.copy.disable=true."
+            )
+        }
+        return uploaded.map { .remote(.log($0, configs.image.remote[$0]?.withoutManifest)) }
+    }
+
+    private static func checkRetention(_ settings: TopicSettings) throws(MetadataError) {
+        for (name, local, total) in [
+            ("retention.ms", settings.localRetentionMs, settings.retentionMs),
+            ("retention.bytes", settings.localRetentionBytes, settings.retentionBytes),
+        ] where local != -2 && local != total {
+            if total >= 0, local == -1 || local > total {
+                throw MetadataError(
+                    .invalidConfig,
+                    "Invalid value \(local) for configuration local.\(name): it must not exceed \(name), which is \(total)."
+                )
+            }
+            if settings.isRemoteCopyDisabled {
+                throw MetadataError(
+                    .invalidConfig,
+                    "With remote.log.copy.disable=true, local.\(name) must be -2 or equal to \(name).")
+            }
+        }
+    }
+
+    /// A tiered topic that inherited compaction would neither be compacted nor evicted.
+    private static func checkDefaultPolicy(from old: EffectiveConfigs, to new: EffectiveConfigs)
+        throws(MetadataError)
+    {
+        for key in new.image.remote.uploadedPartitions.sorted() {
+            guard let name = new.image.topic(key.topic)?.name,
+                case let compacts = new.topicSettings(name).cleanupCompact,
+                compacts != old.topicSettings(name).cleanupCompact,
+                compacts != new.image.remote[key]?.manifest?.isBackup
+            else { continue }
+            throw MetadataError(
+                .invalidConfig,
+                "This would turn compaction on or off for the tiered topic \(name). Set cleanup.policy on that topic first."
+            )
+        }
+    }
+}

@@ -1,0 +1,31 @@
+package import Configuration
+import Groups
+package import Metadata
+import RemoteLog
+import SchemaConfiguration
+import SecurityAPIs
+import Shares
+import Telemetry
+import Transactions
+import Znodes
+
+extension ConfigCatalogues {
+    /// The properties of the core and of every feature.
+    package static let all: ConfigCatalogues = ConfigCatalogues(
+        features: [
+            GroupProperties.all, TransactionProperties.all, QueueProperties.all, TieringProperties.all,
+            SchemaProperties.all, ZnodeProperties.all, TelemetryProperties.all, SecurityProperties.all,
+        ],
+        rules: [
+            GroupConfig.self, ShareConfig.self, SchemaConfig.self, TieringConfig.self,
+            SubscriptionConfig.self,
+        ])
+}
+
+/// For the server's start and the tools, which have no `BrokerConfig`.
+extension ConfigCatalogue {
+    package static var broker: ConfigCatalogue { ConfigCatalogues.all.broker }
+    package static var topic: ConfigCatalogue { ConfigCatalogues.all.topic }
+    package static var group: ConfigCatalogue { ConfigCatalogues.all.group }
+    package static var clientMetrics: ConfigCatalogue { ConfigCatalogues.all.clientMetrics }
+}
