@@ -1,8 +1,9 @@
 package import BrokerRuntime
 package import Messages
 import Metadata
-package import Requests
 package import Replicas
+package import Requests
+import SchemaConfiguration
 package import Vocabulary
 
 /// DeleteTopics (20), by name or, from version 6, by id. Source: KIP-4, KIP-516.
@@ -29,11 +30,7 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
     }
 
     private func protection(of name: String) -> InternalTopic? {
-        guard name == TopicName.schemas else { return InternalTopic(named: name) }
-        let isUsed = loop.image.topicsByName.contains {
-            SchemaConfig.validation(of: $0.name, in: loop.image) != nil
-        }
-        return isUsed || loop.image.managesSchemas || loop.broker.config.servesSchemas ? .schemas : nil
+        InternalTopic(named: name) ?? loop.deletionGuards.compactMap { $0(name, loop.image) }.first
     }
 
     package func handle(_ request: DeleteTopicsRequest, _ reply: Reply<DeleteTopicsResponse>) {

@@ -7,6 +7,9 @@ package import Vocabulary
 /// Everything that one feature adds to a broker. There is one instance per broker, which holds the state that its loops
 /// share. Only the initializer is required.
 package protocol Feature: Sendable {
+    static var properties: [ConfigDefinition] { get }
+    /// Checks of the properties beyond their types and ranges.
+    static var configRules: (any ConfigRules.Type)? { get }
     /// Handlers are created after all features have started on the loop.
     static var apis: [API] { get }
     init(broker: Broker)
@@ -23,7 +26,9 @@ package protocol Feature: Sendable {
 package typealias StatusProblem = (code: String, message: String)
 
 extension Feature {
-    package static var apis: [API] { [] }
+    package static var properties: [ConfigDefinition] { [] }
+package static var configRules: (any ConfigRules.Type)? { nil }
+package static var apis: [API] { [] }
     package func start(on services: DataServices) {}
     package func start(on services: ControlServices) {}
     package func addMetrics(to page: inout MetricsPage, now: Moment) {}
@@ -56,13 +61,13 @@ package struct Features: Sendable {
 
     func start(on services: ControlServices) {
         for feature in all { feature.start(on: services) }
-        let handlers = LocalHandlers(responder: Responder(turn: services.loop.turn))
+        let handlers = LocalHandlers(responder: Responder(turn: services.loop.turn, catalogues: broker.config.catalogues))
         for api in apis { api.onControlLoop?(services, handlers) }
         services.loop.registry.mailboxes.open(RoutedRequest.self, receive: handlers.execute)
     }
 
     package func handlers(for member: QuorumMember, turn: LoopTurn) -> LocalHandlers {
-        let handlers = LocalHandlers(responder: Responder(turn: turn))
+        let handlers = LocalHandlers(responder: Responder(turn: turn, catalogues: broker.config.catalogues))
         for api in apis { api.onQuorumLoop?(member, handlers) }
         return handlers
     }

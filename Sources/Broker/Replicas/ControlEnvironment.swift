@@ -1,4 +1,6 @@
 package import BrokerRuntime
+import Configuration
+import CoreProperties
 package import Metadata
 package import Partitions
 package import Vocabulary
@@ -25,8 +27,11 @@ package final class ControlEnvironment {
     package let registry: LoopRegistry
     package private(set) var observers: [any MetadataObserver] = []
     package weak var remoteTier: (any RemoteTier)?
+    package var topicResolvers: [TopicConfigs.Resolver] = []
     /// Topics that a feature creates with its own settings, so that no client may create them automatically.
     package var reservedTopics: Set<String> = []
+    /// Each returns the internal topic of that name, while a feature needs it and no client may delete it.
+    package var deletionGuards: [(String, ClusterImage) -> InternalTopic?] = []
     package let directories: LogDirectories
     /// The local replicas, and when each is due for maintenance.
     package let upkeep: Upkeep
@@ -48,27 +53,27 @@ package final class ControlEnvironment {
         registry = LoopRegistry(work: work)
         self.directories = LogDirectories(directories)
         configs = TopicConfigs(
-            EffectiveConfigs(image: image, broker: nodeID, staticProperties: broker.config.properties))
+            broker.config.effective(in: image))
         upkeep = Upkeep(directories: directories.count, configs, now: now)
     }
 
     package var now: Instant { turn.now.instant }
 
     package var effectiveConfigs: EffectiveConfigs {
-        EffectiveConfigs(image: image, broker: nodeID, staticProperties: broker.config.properties)
+        broker.config.effective(in: image)
     }
 
     /// Applies the image's broker configuration.
     package func reconfigure() {
-        configs = TopicConfigs(effectiveConfigs)
+        configs = TopicConfigs(effectiveConfigs, topicResolvers)
         upkeep.configure(configs, now: turn.now)
         let throttles = broker.throttles
-        throttles.leader.limit(to: configs.integer(ofBroker: "leader.replication.throttled.rate", else: .max))
+        throttles.leader.limit(to: configs[ReplicationProperties.leaderReplicationThrottledRate])
         throttles.follower.limit(
-            to: configs.integer(ofBroker: "follower.replication.throttled.rate", else: .max))
+            to: configs[ReplicationProperties.followerReplicationThrottledRate])
         throttles.logDirectories.limit(
-            to: configs.integer(ofBroker: "replica.alter.log.dirs.io.max.bytes.per.second", else: .max))
-        directories.cordon(configs.list(ofBroker: "cordoned.log.dirs"))
+            to: configs[ReplicationProperties.alterLogDirsIOMaxBytesPerSecond])
+        directories.cordon(configs[LogProperties.cordonedLogDirs])
         for observer in observers { observer.configChanged() }
     }
 

@@ -1,12 +1,19 @@
 import CommitLog
+import Configuration
+import CoreProperties
 import HashTreeCollections
 package import Metadata
 package import Partitions
 import Records
+import SchemaConfiguration
 import Vocabulary
 
 /// Topic configurations in force, typed; the broker's side is resolved once for all topics.
-package final class TopicConfigs: Sendable {
+package final class TopicConfigs: Sendable, SettingSource {
+    /// Adds a feature's part to the configuration of a topic that has properties of its own.
+    package typealias Resolver = @Sendable (inout TopicConfig, _ topic: String, ClusterImage) -> Void
+
+    private let resolvers: [Resolver]
     private let configs: EffectiveConfigs
     private let defaults: TopicSettings
     private let producerIDExpirationMs: Int64
@@ -14,49 +21,30 @@ package final class TopicConfigs: Sendable {
     private let plain: TopicConfig
     private let hasRemoteStorage: Bool
 
-    init(_ configs: EffectiveConfigs) {
+    init(_ configs: EffectiveConfigs, _ resolvers: [Resolver] = []) {
+        self.resolvers = resolvers
         self.configs = configs
         defaults = configs.topicDefaults()
         hasRemoteStorage = configs.hasRemoteStorage
-        producerIDExpirationMs = Self.integer(configs, "producer.id.expiration.ms", else: 86_400_000)
+        producerIDExpirationMs = Int64(configs[LogProperties.producerIDExpirationMs])
         plain = TopicConfig(defaults, producerIDExpirationMs: producerIDExpirationMs)
     }
 
-    /// Values of the broker's own, `log.retention.check.interval.ms` and the like.
-    package func integer(ofBroker name: String, else fallback: Int64) -> Int64 {
-        Self.integer(configs, name, else: fallback)
-    }
-
-    package func isOn(ofBroker name: String) -> Bool { configs.isOn(name) }
-
-    package func text(ofBroker name: String) -> String? {
-        ConfigCatalogue.broker[name] == nil ? nil : configs.broker(name).value.map(ConfigDefinition.trimmed)
-    }
-
-    func list(ofBroker name: String) -> [String] {
-        ConfigCatalogue.broker[name] == nil ? [] : ConfigDefinition.list(configs.broker(name).value ?? "")
-    }
+    package func text(of definition: ConfigDefinition) -> String? { configs.text(of: definition) }
 
     /// - Parameter image: may be later than the one the defaults are from, as long as those have not changed.
     package func config(of topic: String, in image: ClusterImage) -> TopicConfig {
         guard let own = image.configs[.topic(topic)] else { return plain }
         let settings = defaults.overridden(by: own)
         var config = TopicConfig(settings, producerIDExpirationMs: producerIDExpirationMs)
-        config.produce.schemas = SchemaConfig.validation(of: topic, in: image)
-        if hasRemoteStorage, TieringConfig.isEnabled(for: topic, in: image) {
+        for resolve in resolvers { resolve(&config, topic, image) }
+        if hasRemoteStorage, image.isTiered(topic) {
             config.log.tiering = LogConfig.Tiering(
                 localRetentionMs: settings.localRetentionMs, localRetentionBytes: settings.localRetentionBytes, 
                 uploads: !settings.isRemoteCopyDisabled || settings.cleanupCompact)
             config.log.tiering?.downloads = settings.downloadsRemoteRecords
         }
         return config
-    }
-
-    private static func integer(_ configs: EffectiveConfigs, _ name: String, else fallback: Int64) -> Int64 {
-        guard ConfigCatalogue.broker[name] != nil, let value = configs.broker(name).value else {
-            return fallback
-        }
-        return Int64(ConfigDefinition.trimmed(value)) ?? fallback
     }
 }
 

@@ -1,5 +1,6 @@
 package import BrokerRuntime
 import Consensus
+import Controller
 package import Coordination
 package import Metadata
 package import Vocabulary
@@ -26,7 +27,8 @@ package final class ClusterState {
         coordination = snapshot?.coordination ?? Coordination()
         coordination.config = CoordinationConfig(config.zookeeper)
         metadata = Controller(
-            image: snapshot?.image ?? ClusterImage(), seed: seed, broker: broker, staticProperties: staticProperties)
+            image: snapshot?.image ?? ClusterImage(), seed: seed, broker: broker, staticProperties: staticProperties,
+            catalogues: config.catalogues)
     }
 
     /// The zxid of the entry that was applied last.
@@ -56,7 +58,7 @@ package final class ClusterState {
         let config = coordination.config
         coordination = snapshot.coordination
         coordination.config = config
-        metadata = Controller(image: snapshot.image, seed: seed, broker: broker, staticProperties: staticProperties)
+        metadata = Controller(image: snapshot.image, seed: seed, broker: broker, staticProperties: staticProperties, catalogues: metadata.catalogues)
     }
 
     /// What was decided and is not committed is forgotten: this broker does not lead any more.

@@ -1,6 +1,6 @@
 import Consensus
 import Coordination
-import Metadata
+package import Metadata
 import Vocabulary
 
 /// Describes the entries of the metadata log for `log dump`.
@@ -9,7 +9,7 @@ import Vocabulary
 package enum EntryDescription {
     /// - Returns: nil if `value` is not an entry that this release can read.
     @_optimize(none)
-    package static func lines(for value: [UInt8]) -> [String]? {
+    package static func lines(for value: [UInt8], _ catalogues: ConfigCatalogues) -> [String]? {
         guard let entry = try? QuorumEntry(decoding: value) else { return nil }
         switch entry {
         case .leaderChange(let key): return ["leaderChange(\(key))"]
@@ -20,7 +20,7 @@ package enum EntryDescription {
         case .transaction(let transaction):
             let lines =
                 (transaction.coordination.map(describe) ?? [])
-                + transaction.metadata.map(\.redactedDescription)
+                + transaction.metadata.map { $0.redactedDescription(catalogues) }
             return lines.isEmpty ? ["emptyTransaction"] : lines
         }
     }

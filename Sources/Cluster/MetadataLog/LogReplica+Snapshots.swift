@@ -1,6 +1,7 @@
 import BrokerRuntime
 import CommitLog
 import Consensus
+import Controller
 import Metadata
 package import Ports
 package import Vocabulary

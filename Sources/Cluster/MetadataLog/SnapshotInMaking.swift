@@ -1,4 +1,5 @@
 import Consensus
+import Controller
 import Coordination
 import Metadata
 import Partitions

@@ -1,4 +1,5 @@
 package import BrokerRuntime
+import Controller
 package import Metadata
 package import Ports
 

@@ -1,5 +1,6 @@
 package import BrokerRuntime
 import Consensus
+import Controller
 package import Coordination
 package import Metadata
 import MetadataLog

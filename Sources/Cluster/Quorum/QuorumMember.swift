@@ -1,6 +1,7 @@
 package import BrokerRuntime
 import CommitLog
 import Consensus
+import Controller
 package import Coordination
 import HashTreeCollections
 import Metadata

@@ -20,11 +20,12 @@ extension Features {
         AdminFeature.self,
         SecurityFeature.self,
         HealthFeature.self,
-        TieringFeature.self,
         GroupsFeature.self,
         TransactionsFeature.self,
         QueuesFeature.self,
-        SchemasFeature.self,
+        TieringFeature.self,
+SchemasFeature.self,
+ZnodesFeature.self,
         TelemetryFeature.self,
     ]
 

@@ -1,5 +1,6 @@
 import BrokerRuntime
 import Consensus
+import Controller
 import Coordination
 import HashTreeCollections
 import Metadata

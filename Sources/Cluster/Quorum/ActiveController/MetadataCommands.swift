@@ -1,4 +1,5 @@
 import BrokerRuntime
+import Controller
 import Metadata
 import MetadataLog
 import Peers

@@ -1,6 +1,9 @@
 import BrokerRuntime
+import Configuration
 import Consensus
+import Controller
 import Coordination
+import CoreProperties
 import Metadata
 import MetadataLog
 import Vocabulary
@@ -66,7 +69,7 @@ final class PeriodicTasks: ControllerPart {
     /// Sets no timer: heartbeats wake the loop often enough, and an expired token is refused even before it is removed.
     private func removeExpiredTokens() {
         guard nextTokenSweep <= now, turn.now.expiryTime > 0 else { return }
-        let intervalMs = state.metadata.configs.number("delegation.token.expiry.check.interval.ms")
+        let intervalMs = state.metadata.configs[NodeProperties.delegationTokenExpiryCheckIntervalMs]
         nextTokenSweep = now.adding(milliseconds: Int64(min(intervalMs, Int(Int32.max))))
         let records = state.metadata.removeExpiredTokens(at: turn.now.expiryTime)
         if records.isEmpty { return }

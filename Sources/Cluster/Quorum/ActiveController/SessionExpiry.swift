@@ -1,4 +1,5 @@
 import BrokerRuntime
+import Controller
 import Coordination
 import HashTreeCollections
 import Metadata

@@ -1,5 +1,6 @@
 import BrokerRuntime
 package import Consensus
+import Controller
 import Metadata
 import MetadataLog
 import Peers

@@ -1,3 +1,4 @@
+import Configuration
 import HashTreeCollections
 import Metadata
 import Vocabulary
@@ -21,7 +22,7 @@ extension ClusterImage {
     }
 
     /// Nil unless the config is set on the group itself.
-    func number(_ name: String, ofGroup id: String) -> Int32? {
-        config(ConfigResource(.group, id))[name].flatMap { Int32(ConfigDefinition.trimmed($0)) }
+    func number<Value>(_ setting: Setting<Value>, ofGroup id: String) -> Value? {
+        config(ConfigResource(.group, id))[setting.name].map(setting.value)
     }
 }

@@ -123,7 +123,7 @@ final class GroupDesk {
     /// Members learn what to let go of when they are next heard of: the sooner, the quicker partitions change hands. Where there are few, that costs nothing.
     func heartbeatIntervalMs(of group: String, isSettled: Bool) -> Int32 {
         // A group with an interval of its own gets that.
-        image.number("consumer.heartbeat.interval.ms", ofGroup: group) ?? adaptiveIntervalMs(atMost: settings.consumer.heartbeatIntervalMs, isSettled: isSettled)
+        image.number(GroupProperties.consumerHeartbeatIntervalMs, ofGroup: group) ?? adaptiveIntervalMs(atMost: settings.consumer.heartbeatIntervalMs, isSettled: isSettled)
     }
 
     func adaptiveIntervalMs(atMost most: Int32, isSettled: Bool) -> Int32 {
@@ -135,18 +135,18 @@ final class GroupDesk {
     private static let heartbeatMsPerMember = 20
     private static let urgentMsPerMember = 2
 
-    func shareSettings(of group: String) -> ShareGroups.Settings {
+    func shareSettings(of group: String) -> ShareGroupSettings {
         var found = settings.share
-        if let ms = image.number("share.session.timeout.ms", ofGroup: group) { found.sessionTimeoutMs = ms }
-        if let ms = image.number("share.heartbeat.interval.ms", ofGroup: group) { found.heartbeatIntervalMs = ms }
+        if let ms = image.number(GroupProperties.shareSessionTimeoutMs, ofGroup: group) { found.sessionTimeoutMs = ms }
+        if let ms = image.number(GroupProperties.shareHeartbeatIntervalMs, ofGroup: group) { found.heartbeatIntervalMs = ms }
         return found
     }
 
     func consumerSettings(of group: String) -> ConsumerGroupSettings {
         var found = settings.consumer
-        if let ms = image.number("consumer.session.timeout.ms", ofGroup: group) { found.sessionTimeoutMs = ms }
-        if let ms = image.number("consumer.heartbeat.interval.ms", ofGroup: group) { found.heartbeatIntervalMs = ms }
-        if let ms = image.number("consumer.assignment.interval.ms", ofGroup: group) { found.assignmentIntervalMs = Int64(ms) }
+        if let ms = image.number(GroupProperties.consumerSessionTimeoutMs, ofGroup: group) { found.sessionTimeoutMs = ms }
+        if let ms = image.number(GroupProperties.consumerHeartbeatIntervalMs, ofGroup: group) { found.heartbeatIntervalMs = ms }
+        if let ms = image.number(GroupProperties.consumerAssignmentIntervalMs, ofGroup: group) { found.assignmentIntervalMs = ms }
         return found
     }
 }

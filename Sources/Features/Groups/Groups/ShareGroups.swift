@@ -7,14 +7,6 @@ import Wire
 
 /// The share groups of one `GroupShard`. Their delivery state is with the share coordinator.
 package final class ShareGroups {
-    package struct Settings: Equatable, Sendable {
-        package var sessionTimeoutMs: Int32 = 45_000
-        package var heartbeatIntervalMs: Int32 = 5000
-        package var sizeMax: Int = 200
-
-        package init() {}
-    }
-
     /// While a subscribed topic does not exist, so that the member learns of its creation soon.
     private static let waitingIntervalMs: Int32 = 1000
     private static let memberIDBytesMax: Int = 255

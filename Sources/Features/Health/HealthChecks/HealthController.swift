@@ -1,5 +1,7 @@
 import BrokerRuntime
+import Configuration
 import Consensus
+import CoreProperties
 import HashTreeCollections
 import Metadata
 import MetadataLog
@@ -41,11 +43,11 @@ final class HealthController {
         state.metadata.slowDirectories = Set(reports.values.flatMap(\.directories).map(\.id))
         if handOverIfIsolated(reports, controller.voters) { return }
         let configs = state.metadata.configs
-        guard configs.isOn("broker.demotion.enable"), !Canary.demotesNobody.isChosen else {
+        guard configs[ReplicationProperties.brokerDemotionEnable], !Canary.demotesNobody.isChosen else {
             return propose(image.demotions.keys.sorted().map { .demotionSet($0, nil) })
         }
         let changes = policy.review(
-            reports, in: image, leavesISR: configs.number("replica.stall.time.max.ms") > 0, at: now)
+            reports, in: image, leavesISR: configs[ReplicationProperties.stallTimeMaxMs] > 0, at: now)
         propose(changes)
         if image.demotions.isEmpty { return }
         let silent = Set(image.brokers.keys).subtracting(reports.keys)

@@ -1,12 +1,17 @@
 package import BrokerCore
 package import BrokerRuntime
+package import Configuration
 import CoordinatorRuntime
 import GroupAPIs
+package import Metadata
 import Requests
 package import Vocabulary
 
 /// Share groups (KIP-932), with scheduled tasks and dead letters.
 package struct QueuesFeature: Feature {
+package static var properties: [ConfigDefinition] { QueueProperties.all }
+package static var configRules: (any ConfigRules.Type)? { ShareConfig.self }
+
     package static var apis: [API] {
         [
             .data { ShareGroupHeartbeatHandler(groups: $0.part(), shares: $0.part()) },

@@ -1,5 +1,7 @@
 package import BrokerCore
 package import BrokerRuntime
+package import Configuration
+package import Metadata
 import Partitions
 import ProduceFetch
 import Replicas
@@ -8,6 +10,9 @@ package import Vocabulary
 
 /// The schema registry, and the validation of produced records.
 package struct SchemasFeature: Feature {
+package static var properties: [ConfigDefinition] { SchemaProperties.all }
+package static var configRules: (any ConfigRules.Type)? { SchemaConfig.self }
+
     package static var apis: [API] {
         [
             .data { SchemaRegistryHandler(loop: $0.loop, connections: $0.connections, peers: $0.peers) },
@@ -36,9 +41,13 @@ package struct SchemasFeature: Feature {
     }
 
     package func start(on services: ControlServices) {
-        if services.loop.broker.config.servesSchemas {
-            services.loop.reservedTopics.insert(TopicName.schemas)
-        }
+        let (loop, isServed) = (services.loop, services.loop.broker.config.servesSchemas)
+if isServed { loop.reservedTopics.insert(TopicName.schemas) }
+loop.topicResolvers.append { $0.produce.schemas = SchemaConfig.validation(of: $1, in: $2) }
+loop.deletionGuards.append { name, image in
+guard name == TopicName.schemas else { return nil }
+return isServed || image.managesSchemas || !SchemaConfig.validations(in: image).isEmpty ? .schemas : nil
+}
     }
 
     package func addMetrics(to page: inout MetricsPage, now: Moment) {

@@ -1,8 +1,11 @@
 package import BrokerCore
 package import BrokerRuntime
+package import Configuration
 
 /// The APIs for ACLs, quotas, users and delegation tokens.
 package struct SecurityFeature: Feature {
+package static var properties: [ConfigDefinition] { SecurityProperties.all }
+
     package static var apis: [API] {
         [
             .control { DescribeAclsHandler(loop: $0.loop) },

@@ -1,12 +1,16 @@
 package import BrokerCore
 package import BrokerRuntime
-import Metadata
+package import Configuration
+package import Metadata
 import Requests
 import Telemetry
 package import Vocabulary
 
 /// The metrics that clients push (KIP-714), and the list of clients.
 package struct TelemetryFeature: Feature {
+package static var properties: [ConfigDefinition] { TelemetryProperties.all }
+package static var configRules: (any ConfigRules.Type)? { SubscriptionConfig.self }
+
     package static var apis: [API] {
         [
             .data { GetTelemetrySubscriptionsHandler(loop: $0.loop, sessions: $0.part()) },
@@ -18,9 +22,7 @@ package struct TelemetryFeature: Feature {
     private let shared: SharedTelemetry
 
     package init(broker: Broker) {
-        let configs = EffectiveConfigs(
-            image: ClusterImage(), broker: broker.config.nodeID, staticProperties: broker.config.properties)
-        shared = SharedTelemetry(seriesMax: configs.number("telemetry.max.series"))
+        shared = SharedTelemetry(seriesMax: broker.config[TelemetryProperties.maxSeries])
     }
 
     package func start(on services: DataServices) {

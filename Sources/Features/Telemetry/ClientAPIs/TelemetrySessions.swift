@@ -1,4 +1,5 @@
 import BrokerRuntime
+import Configuration
 import Metadata
 import Partitions
 package import Requests
@@ -43,7 +44,7 @@ package final class TelemetrySessions {
     package init(loop: LoopEnvironment, connections: ClientConnections) {
         self.loop = loop
         self.connections = connections
-        bytesMax = loop.configs.number("telemetry.max.bytes")
+        bytesMax = loop.configs[TelemetryProperties.maxBytes]
     }
 
     /// A connection has one session at a time, and keeps it only if metrics are requested from it.

@@ -1,5 +1,7 @@
 package import BrokerRuntime
 import CommitLog
+import Configuration
+import CoreProperties
 package import Metadata
 package import Partitions
 package import Ports

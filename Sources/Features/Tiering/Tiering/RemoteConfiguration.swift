@@ -15,8 +15,8 @@ final class RemoteConfiguration: MetadataObserver {
         let (storage, configs) = (loop.remote.storage, loop.effectiveConfigs)
         settings = RemoteSettings(configs)
         storage.copyRate.limit(to: settings.copyBytesPerSecond)
-        storage.fetchRate.limit(to: Int64(configs.number("remote.log.manager.fetch.max.bytes.per.second")))
-        storage.cache.limit(to: configs.number("remote.storage.cache.bytes"))
+        storage.fetchRate.limit(to: configs[TieringProperties.fetchMaxBytesPerSecond])
+        storage.cache.limit(to: Int(configs[TieringProperties.cacheBytes]))
     }
 }
 

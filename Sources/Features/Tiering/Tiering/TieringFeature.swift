@@ -1,5 +1,7 @@
 package import BrokerCore
 package import BrokerRuntime
+package import Configuration
+package import Metadata
 import Partitions
 package import RemoteReads
 import Replicas
@@ -9,6 +11,9 @@ package import Vocabulary
 
 /// Tiered storage (KIP-405) and restore points.
 package struct TieringFeature: Feature {
+package static var properties: [ConfigDefinition] { TieringProperties.all }
+package static var configRules: (any ConfigRules.Type)? { TieringConfig.self }
+
     package static var apis: [API] {
         [
             .control { RestoreClusterHandler(loop: $0.loop, controller: $0.controller) },

@@ -1,5 +1,6 @@
 package import BrokerCore
 package import BrokerRuntime
+package import Configuration
 import CoordinatorRuntime
 import Coordinators
 import Replicas
@@ -8,6 +9,8 @@ package import Vocabulary
 
 /// Producer ids and the transaction coordinator.
 package struct TransactionsFeature: Feature {
+package static var properties: [ConfigDefinition] { TransactionProperties.all }
+
     package static var apis: [API] {
         [
             .data { InitProducerIdHandler(loop: $0.loop, transactions: $0.part()) },

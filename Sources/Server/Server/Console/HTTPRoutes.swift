@@ -1,5 +1,7 @@
 package import BrokerCore
 package import BrokerRuntime
+import Configuration
+import CoreProperties
 import HTTPServing
 package import Host
 import Logging
@@ -38,15 +40,15 @@ private let broker: Broker
             .map(\.name)
         authenticator = HTTPAuthenticator(broker.config.security, clientListeners: listeners)
         (policy, audit) = (ClientListenerPolicy(broker, listeners: listeners), HTTPAudit(logger))
-        configs = EffectiveConfigs(
-            image: ClusterImage(), broker: broker.config.nodeID, staticProperties: broker.config.properties)
+        configs = broker.config.effective(in: ClusterImage())
     }
 
     func host(at listener: Listener?, connectionsMax: Int) -> ConsoleHost {
         let host = listener?.host ?? ""
         let advertised = broker.config.endpoints.map(\.host) + [broker.config.quorum.endpoint?.host ?? ""]
         let originGuard = OriginGuard(
-            ownNames: advertised + [host, Node.hostName()], allowed: configs.list("http.allowed.hosts"))
+            ownNames: advertised + [host, Node.hostName()],
+            allowed: configs[NetworkProperties.httpAllowedHosts])
 
         let access = APIAccess(broker, authenticator, policy, audit, isOnLoopback: Self.isLoopback(host))
         return ConsoleHost(
@@ -62,7 +64,7 @@ private let broker: Broker
         let (originGuard, access) = (consoleHost.originGuard, consoleHost.access)
         let operatorRoutes = Console.routes(
             features, reactor, limits, state, access: HTTPAccess(broker, authenticator, policy, audit))
-        let consoleRoutes = configs.isOn("http.console.enable") ? console?(consoleHost) : nil
+        let consoleRoutes = configs[NetworkProperties.httpConsoleEnable] ? console?(consoleHost) : nil
 
         let consoleIsOff = HTTPServer.Answer.error(
             404, "NOT_FOUND", "The console and its API are off. Set http.console.enable=true.")

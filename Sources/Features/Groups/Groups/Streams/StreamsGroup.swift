@@ -210,7 +210,7 @@ final class StreamsGroup: AssignedGroup {
         if layout.problem?.code == .missingSourceTopics || creation.failure != nil {
             return settings.heartbeatIntervalMs
         }
-        return desk.image.number("streams.heartbeat.interval.ms", ofGroup: id)
+        return desk.image.number(GroupProperties.streamsHeartbeatIntervalMs, ofGroup: id)
             ?? desk.adaptiveIntervalMs(atMost: settings.heartbeatIntervalMs, isSettled: isSettled)
     }
 
