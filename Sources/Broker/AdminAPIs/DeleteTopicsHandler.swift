@@ -3,7 +3,6 @@ package import Messages
 import Metadata
 package import Replicas
 package import Requests
-import SchemaConfiguration
 package import Vocabulary
 
 /// DeleteTopics (20), by name or, from version 6, by id. Source: KIP-4, KIP-516.

@@ -1,4 +1,6 @@
 package import BrokerRuntime
+package import Configuration
+package import Metadata
 package import Quorum
 import Replicas
 package import Requests
@@ -27,8 +29,8 @@ package typealias StatusProblem = (code: String, message: String)
 
 extension Feature {
     package static var properties: [ConfigDefinition] { [] }
-package static var configRules: (any ConfigRules.Type)? { nil }
-package static var apis: [API] { [] }
+    package static var configRules: (any ConfigRules.Type)? { nil }
+    package static var apis: [API] { [] }
     package func start(on services: DataServices) {}
     package func start(on services: ControlServices) {}
     package func addMetrics(to page: inout MetricsPage, now: Moment) {}
@@ -61,7 +63,8 @@ package struct Features: Sendable {
 
     func start(on services: ControlServices) {
         for feature in all { feature.start(on: services) }
-        let handlers = LocalHandlers(responder: Responder(turn: services.loop.turn, catalogues: broker.config.catalogues))
+        let handlers = LocalHandlers(
+            responder: Responder(turn: services.loop.turn, catalogues: broker.config.catalogues))
         for api in apis { api.onControlLoop?(services, handlers) }
         services.loop.registry.mailboxes.open(RoutedRequest.self, receive: handlers.execute)
     }

@@ -1,4 +1,3 @@
-import Coordinators
 package import Partitions
 import Ports
 import Synchronization

@@ -22,7 +22,7 @@ package struct ProduceFetchFeature: Feature {
 
     private let sessions: FetchSessionSlots
 
-package init(broker: Broker) { sessions = FetchSessionSlots(limit: broker.config.fetchSessionSlots) }
+    package init(broker: Broker) { sessions = FetchSessionSlots(limit: broker.config.fetchSessionSlots) }
 
-package func start(on services: DataServices) { services.loop.registry.add(sessions) }
+    package func start(on services: DataServices) { services.loop.registry.add(sessions) }
 }

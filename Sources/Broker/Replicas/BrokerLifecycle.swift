@@ -14,9 +14,10 @@ package struct BrokerLifecycle {
     let controller: ControllerClient
     let initialTopics: InitialTopics?
 
-    package init(loop: ControlEnvironment, controller: ControllerClient, initialTopics: InitialTopics? = nil) {
-(self.loop, self.controller, self.initialTopics) = (loop, controller, initialTopics)
-}
+    package init(loop: ControlEnvironment, controller: ControllerClient, initialTopics: InitialTopics? = nil)
+    {
+        (self.loop, self.controller, self.initialTopics) = (loop, controller, initialTopics)
+    }
 
     // MARK: - Start
 

@@ -1,11 +1,10 @@
 import CommitLog
-import Configuration
+package import Configuration
 import CoreProperties
 import HashTreeCollections
 package import Metadata
 package import Partitions
 import Records
-import SchemaConfiguration
 import Vocabulary
 
 /// Topic configurations in force, typed; the broker's side is resolved once for all topics.

@@ -12,7 +12,9 @@ package struct UserBootstrap {
     let loop: ControlEnvironment
     let controller: ControllerClient
 
-package init(loop: ControlEnvironment, controller: ControllerClient) { (self.loop, self.controller) = (loop, controller) }
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
+        (self.loop, self.controller) = (loop, controller)
+    }
 
     /// Called after each registration, when the other loops have the image.
     package func brokerRegistered() {

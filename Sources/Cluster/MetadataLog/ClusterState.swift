@@ -1,8 +1,8 @@
 package import BrokerRuntime
 import Consensus
-import Controller
+package import Controller
 package import Coordination
-package import Metadata
+import Metadata
 package import Vocabulary
 
 /// What the committed entries come to: the znode tree with its sessions, and the cluster's metadata. The same on every broker that has

@@ -11,6 +11,7 @@ import SecurityAPIs
 import ShareAPIs
 import Tiering
 import TransactionAPIs
+import Znodes
 
 extension Features {
     /// Everything that a broker does, in the order in which it starts. A feature may use the parts of those before it.
@@ -24,8 +25,8 @@ extension Features {
         TransactionsFeature.self,
         QueuesFeature.self,
         TieringFeature.self,
-SchemasFeature.self,
-ZnodesFeature.self,
+        SchemasFeature.self,
+        ZnodesFeature.self,
         TelemetryFeature.self,
     ]
 

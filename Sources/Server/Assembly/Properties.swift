@@ -1,3 +1,4 @@
+import BrokerCore
 package import Configuration
 import Groups
 package import Metadata

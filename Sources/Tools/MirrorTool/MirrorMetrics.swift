@@ -76,9 +76,13 @@ final class MirrorMetrics {
         func age(_ instant: Instant) -> Double { Double(time.milliseconds(since: instant)) / 1000 }
         let topics = state.topics.sorted { $0.key < $1.key }
         var page = MetricsPage()
-        page.add(.gauge, "mirror_lag_records", "Offsets that the source had at its last response and the target lacks.",
+        page.add(
+            .gauge, "mirror_lag_records",
+            "Offsets that the source had at its last response and the target lacks.",
             by: ["topic"], topics.map { ([$0.key], Double($0.value.lag)) })
-        page.add(.gauge, "mirror_lag_seconds", "Age of the newest state of the source that the target has completely.",
+        page.add(
+            .gauge, "mirror_lag_seconds",
+            "Age of the newest state of the source that the target has completely.",
             by: ["topic"], topics.map { ([$0.key], age($0.value.completeAt)) })
         page.gauge(
             "mirror_last_sync_age_seconds",

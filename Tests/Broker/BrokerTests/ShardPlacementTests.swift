@@ -35,8 +35,12 @@ struct ShardPlacementTests {
     @Test func `each loop runs a third of the shards`() {
         let expected: [[Int32]] = [[0, 3], [1, 4], [2, 5]]
         let services = harness.loops.map(\.services)
-        #expect(services.map { $0.part(GroupCoordinator.self).runtime.loadedShards().shards.map(\.index) } == expected)
-        #expect(services.map { $0.part(TransactionCoordinator.self).runtime.loadedShards().shards.map(\.index) } == expected)
+        #expect(
+            services.map { $0.part(GroupCoordinator.self).runtime.loadedShards().shards.map(\.index) }
+                == expected)
+        #expect(
+            services.map { $0.part(TransactionCoordinator.self).runtime.loadedShards().shards.map(\.index) }
+                == expected)
     }
 
     @Test(arguments: 0..<3)

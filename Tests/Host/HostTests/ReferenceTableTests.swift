@@ -53,7 +53,8 @@ struct ReferenceTableTests {
     }
 
     private let features = Features(
-        Broker(config: BrokerConfig(.all), clusterID: "c", disks: [], topology: Topology(image: ClusterImage())))
+        Broker(
+            config: BrokerConfig(.all), clusterID: "c", disks: [], topology: Topology(image: ClusterImage())))
 
     private func url(of page: String) -> URL {
         URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../../docs/\(page)")

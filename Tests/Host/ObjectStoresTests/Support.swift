@@ -15,7 +15,8 @@ func makeStore(
     ]
     return PooledObjectStore(
         try StoreSettings(
-            url: url, timeoutMs: Int64(timeoutMs), property: { properties[$0] }, environment: local.merging(environment) { $1 }))
+            url: url, timeoutMs: Int64(timeoutMs), property: { properties[$0] },
+            environment: local.merging(environment) { $1 }))
 }
 
 extension PooledObjectStore {

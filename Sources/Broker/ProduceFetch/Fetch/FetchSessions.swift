@@ -19,7 +19,7 @@ final class FetchSessions {
         self.loop = loop
         self.watches = watches
         let slots: FetchSessionSlots = loop.registry.part()
-(cache, directory) = (FetchSessionCache(slots: slots), slots.directory)
+        (cache, directory) = (FetchSessionCache(slots: slots), slots.directory)
     }
 
     /// Nil unless another loop has the session. The caller must pass the result to `move`.

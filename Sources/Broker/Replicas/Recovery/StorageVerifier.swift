@@ -17,7 +17,9 @@ package final class StorageVerifier: LoopService {
     /// The `metadata.version` at which the directories were confirmed since the start.
     private var confirmedAt: MetadataVersion?
 
-    package init(loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor, health: HealthMonitor) {
+    package init(
+        loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor, health: HealthMonitor
+    ) {
         self.loop = loop
         self.controller = controller
         self.disks = disks

@@ -14,7 +14,8 @@ package final class ISRProposer: LoopService {
     private let mover: LogMover
     private var queued: [PartitionProposal] = []
 
-    package init(loop: ControlEnvironment, controller: ControllerClient, roles: ReplicaRoles, mover: LogMover) {
+    package init(loop: ControlEnvironment, controller: ControllerClient, roles: ReplicaRoles, mover: LogMover)
+    {
         self.loop = loop
         self.controller = controller
         self.roles = roles

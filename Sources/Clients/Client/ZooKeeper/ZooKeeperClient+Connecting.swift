@@ -1,5 +1,4 @@
 import Authentication
-import Cryptography
 import Vocabulary
 import Wire
 import ZooKeeper

@@ -3,14 +3,15 @@ package import BrokerRuntime
 package import Configuration
 import CoordinatorRuntime
 import Coordinators
+import Groups
 package import Metadata
 import Requests
 package import Vocabulary
 
 /// Consumer and streams groups, and their committed offsets.
 package struct GroupsFeature: Feature {
-package static var properties: [ConfigDefinition] { GroupProperties.all }
-package static var configRules: (any ConfigRules.Type)? { GroupConfig.self }
+    package static var properties: [ConfigDefinition] { GroupProperties.all }
+    package static var configRules: (any ConfigRules.Type)? { GroupConfig.self }
 
     package static var apis: [API] {
         [

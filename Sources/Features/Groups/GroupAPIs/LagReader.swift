@@ -25,9 +25,13 @@ package final class LagReader {
         let topicID: TopicID
         let offset: Offset
 
-package init(partition: TopicPartition, topicID: TopicID, offset: Offset) { (self.partition, self.topicID, self.offset) = (partition, topicID, offset) }
+        package init(partition: TopicPartition, topicID: TopicID, offset: Offset) {
+            (self.partition, self.topicID, self.offset) = (partition, topicID, offset)
+        }
 
-        package static func < (a: Record, b: Record) -> Bool { (a.partition, a.offset) < (b.partition, b.offset) }
+        package static func < (a: Record, b: Record) -> Bool {
+            (a.partition, a.offset) < (b.partition, b.offset)
+        }
     }
 
     /// Collects the results of several requests, and completes after the last one.
@@ -77,7 +81,9 @@ package init(partition: TopicPartition, topicID: TopicID, offset: Offset) { (sel
     // MARK: - Offsets
 
     /// - Parameter partitions: sorted.
-    package func bounds(of partitions: [TopicPartition], completion: @escaping ([TopicPartition: Bounds]) -> Void) {
+    package func bounds(
+        of partitions: [TopicPartition], completion: @escaping ([TopicPartition: Bounds]) -> Void
+    ) {
         let gathering = Gathering(completion)
         let image = loop.topology.image
         var remote: [BrokerID: [TopicPartition]] = [:]

@@ -1,6 +1,7 @@
 import BrokerRuntime
 import Configuration
 import Consensus
+import Controller
 import CoreProperties
 import HashTreeCollections
 import Metadata

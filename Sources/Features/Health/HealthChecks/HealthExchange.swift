@@ -1,5 +1,6 @@
 package import BrokerRuntime
 import Consensus
+import Controller
 import Metadata
 package import MetadataLog
 import Partitions

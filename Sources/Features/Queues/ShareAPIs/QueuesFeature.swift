@@ -5,12 +5,13 @@ import CoordinatorRuntime
 import GroupAPIs
 package import Metadata
 import Requests
+import Shares
 package import Vocabulary
 
 /// Share groups (KIP-932), with scheduled tasks and dead letters.
 package struct QueuesFeature: Feature {
-package static var properties: [ConfigDefinition] { QueueProperties.all }
-package static var configRules: (any ConfigRules.Type)? { ShareConfig.self }
+    package static var properties: [ConfigDefinition] { QueueProperties.all }
+    package static var configRules: (any ConfigRules.Type)? { ShareConfig.self }
 
     package static var apis: [API] {
         [

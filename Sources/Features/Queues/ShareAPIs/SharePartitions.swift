@@ -1,5 +1,5 @@
-package import BrokerRuntime
-package import CoordinatorRuntime
+import BrokerRuntime
+import CoordinatorRuntime
 import LogMaintenance
 import Metadata
 package import Partitions

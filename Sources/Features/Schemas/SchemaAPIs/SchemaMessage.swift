@@ -1,6 +1,5 @@
 import BrokerRuntime
 import Partitions
-import Replication
 import Requests
 import Vocabulary
 

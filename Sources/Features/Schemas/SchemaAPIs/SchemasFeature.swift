@@ -4,14 +4,16 @@ package import Configuration
 package import Metadata
 import Partitions
 import ProduceFetch
+import Records
 import Replicas
 package import Requests
+import SchemaConfiguration
 package import Vocabulary
 
 /// The schema registry, and the validation of produced records.
 package struct SchemasFeature: Feature {
-package static var properties: [ConfigDefinition] { SchemaProperties.all }
-package static var configRules: (any ConfigRules.Type)? { SchemaConfig.self }
+    package static var properties: [ConfigDefinition] { SchemaProperties.all }
+    package static var configRules: (any ConfigRules.Type)? { SchemaConfig.self }
 
     package static var apis: [API] {
         [
@@ -42,12 +44,13 @@ package static var configRules: (any ConfigRules.Type)? { SchemaConfig.self }
 
     package func start(on services: ControlServices) {
         let (loop, isServed) = (services.loop, services.loop.broker.config.servesSchemas)
-if isServed { loop.reservedTopics.insert(TopicName.schemas) }
-loop.topicResolvers.append { $0.produce.schemas = SchemaConfig.validation(of: $1, in: $2) }
-loop.deletionGuards.append { name, image in
-guard name == TopicName.schemas else { return nil }
-return isServed || image.managesSchemas || !SchemaConfig.validations(in: image).isEmpty ? .schemas : nil
-}
+        if isServed { loop.reservedTopics.insert(TopicName.schemas) }
+        loop.topicResolvers.append { $0.produce.schemas = SchemaConfig.validation(of: $1, in: $2) }
+        loop.deletionGuards.append { name, image in
+            guard name == TopicName.schemas else { return nil }
+            return isServed || image.managesSchemas || !SchemaConfig.validations(in: image).isEmpty
+                ? .schemas : nil
+        }
     }
 
     package func addMetrics(to page: inout MetricsPage, now: Moment) {

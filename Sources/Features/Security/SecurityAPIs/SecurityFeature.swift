@@ -4,7 +4,7 @@ package import Configuration
 
 /// The APIs for ACLs, quotas, users and delegation tokens.
 package struct SecurityFeature: Feature {
-package static var properties: [ConfigDefinition] { SecurityProperties.all }
+    package static var properties: [ConfigDefinition] { SecurityProperties.all }
 
     package static var apis: [API] {
         [

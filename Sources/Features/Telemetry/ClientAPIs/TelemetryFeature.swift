@@ -8,8 +8,8 @@ package import Vocabulary
 
 /// The metrics that clients push (KIP-714), and the list of clients.
 package struct TelemetryFeature: Feature {
-package static var properties: [ConfigDefinition] { TelemetryProperties.all }
-package static var configRules: (any ConfigRules.Type)? { SubscriptionConfig.self }
+    package static var properties: [ConfigDefinition] { TelemetryProperties.all }
+    package static var configRules: (any ConfigRules.Type)? { SubscriptionConfig.self }
 
     package static var apis: [API] {
         [

@@ -1,7 +1,6 @@
 package import BrokerRuntime
 import CommitLog
 import Configuration
-import CoreProperties
 package import Metadata
 package import Partitions
 package import Ports

@@ -1,4 +1,5 @@
 import BrokerRuntime
+import Configuration
 import Metadata
 import RemoteLog
 import RemoteReads

@@ -3,6 +3,7 @@ package import BrokerRuntime
 package import Configuration
 package import Metadata
 import Partitions
+import RemoteLog
 package import RemoteReads
 import Replicas
 import Replication
@@ -11,8 +12,8 @@ package import Vocabulary
 
 /// Tiered storage (KIP-405) and restore points.
 package struct TieringFeature: Feature {
-package static var properties: [ConfigDefinition] { TieringProperties.all }
-package static var configRules: (any ConfigRules.Type)? { TieringConfig.self }
+    package static var properties: [ConfigDefinition] { TieringProperties.all }
+    package static var configRules: (any ConfigRules.Type)? { TieringConfig.self }
 
     package static var apis: [API] {
         [

@@ -5,11 +5,12 @@ import CoordinatorRuntime
 import Coordinators
 import Replicas
 import Requests
+import Transactions
 package import Vocabulary
 
 /// Producer ids and the transaction coordinator.
 package struct TransactionsFeature: Feature {
-package static var properties: [ConfigDefinition] { TransactionProperties.all }
+    package static var properties: [ConfigDefinition] { TransactionProperties.all }
 
     package static var apis: [API] {
         [

@@ -1,7 +1,6 @@
 import BrokerCore
 import BrokerRuntime
 import CLinux
-import ClientAPIs
 import Glibc
 import HTTPServing
 import Host

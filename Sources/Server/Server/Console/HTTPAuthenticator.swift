@@ -1,6 +1,5 @@
 import Authentication
 import BrokerRuntime
-import Cryptography
 import HTTPServing
 import Metadata
 import Platform

@@ -12,7 +12,7 @@ import Vocabulary
 /// What the console and its API need of the node.
 package struct ConsoleHost: Sendable {
     package let features: Features
-package var broker: Broker { features.broker }
+    package var broker: Broker { features.broker }
     package let reactor: Reactor
     package let access: APIAccess
     package let originGuard: OriginGuard
@@ -23,7 +23,7 @@ package var broker: Broker { features.broker }
 /// Divides the HTTP port's requests between the console and the operator routes.
 struct HTTPRoutes {
     private let features: Features
-private let broker: Broker
+    private let broker: Broker
     private let reactor: Reactor
     private let state: NodeState
     private let httpListener: Listener?
@@ -32,9 +32,11 @@ private let broker: Broker
     private let audit: HTTPAudit
     private let configs: EffectiveConfigs
 
-    init(_ features: Features, _ reactor: Reactor, _ state: NodeState, settings: BrokerSettings, logger: Logger) {
+    init(
+        _ features: Features, _ reactor: Reactor, _ state: NodeState, settings: BrokerSettings, logger: Logger
+    ) {
         (self.features, broker) = (features, features.broker)
-(self.reactor, self.state, httpListener) = (reactor, state, settings.httpListener) 
+        (self.reactor, self.state, httpListener) = (reactor, state, settings.httpListener)
         // The admin clients of a controller-only node are those of its controller listeners.
         let listeners = (broker.config.isControllerOnly ? settings.controllerListeners : settings.listeners)
             .map(\.name)

@@ -3,6 +3,7 @@ import BrokerRuntime
 import CLinux
 import Host
 import Platform
+import Vocabulary
 
 /// One request for `/metrics`, with what only the host knows.
 struct Scrape {

@@ -1,5 +1,4 @@
 import Authentication
-import Cryptography
 import HTTPClients
 import JSONValues
 import Platform

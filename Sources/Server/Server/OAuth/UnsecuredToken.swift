@@ -1,5 +1,4 @@
 package import Authentication
-import Cryptography
 import JSONValues
 import Vocabulary
 

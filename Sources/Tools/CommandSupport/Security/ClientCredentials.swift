@@ -1,5 +1,4 @@
 package import Authentication
-import Cryptography
 package import Server
 import Vocabulary
 

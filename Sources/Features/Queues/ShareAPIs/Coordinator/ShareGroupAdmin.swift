@@ -1,5 +1,5 @@
 import BrokerRuntime
-package import CoordinatorRuntime
+import CoordinatorRuntime
 package import GroupAPIs
 import Groups
 import Messages
