@@ -17,10 +17,8 @@ package final class ApiVersionsHandler: AnyBrokerHandler {
         self.apis = apis
     }
 
-    @_optimize(none)
     package static func accesses(of request: ApiVersionsRequest, version: Int16) -> [Access] { [] }
 
-    @_optimize(none)
     package static func errorResponse(to request: ApiVersionsRequest, _ error: ErrorCode, version: Int16)
         -> ApiVersionsResponse
     {

@@ -11,7 +11,6 @@ import Vocabulary
 extension DescribeClusterResponse.Statistics {
     private static let clientsMax: Int = 1000
 
-    @_optimize(none)
     init(for request: DescribeClusterRequest, of loop: LoopEnvironment) {
         self.init()
         let (metrics, now) = (loop.broker.metrics, loop.turn.now)
@@ -49,7 +48,6 @@ extension DescribeClusterResponse.Statistics {
 extension DescribeClusterResponse.UnresolvedTails {
     private static let pathsMax: Int = 5
 
-    @_optimize(none)
     init(on disks: [BrokerDisk]) {
         self.init()
         for disk in disks {

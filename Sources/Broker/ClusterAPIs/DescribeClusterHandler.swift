@@ -14,12 +14,10 @@ package final class DescribeClusterHandler: APIHandler {
 
     init(loop: LoopEnvironment, features: Features) { (self.loop, self.features) = (loop, features) }
 
-    @_optimize(none)
     package static func accesses(of request: DescribeClusterRequest, version: Int16) -> [Access] {
         request.includeStatistics ? [Access(.describe, .cluster)] : []
     }
 
-    @_optimize(none)
     package static func route(_ request: DescribeClusterRequest, with router: Router) -> Route<
         DescribeClusterRequest
     > {
@@ -27,7 +25,6 @@ package final class DescribeClusterHandler: APIHandler {
         return router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .brokerNotAvailable)
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: DescribeClusterRequest, _ error: ErrorCode, version: Int16)
         -> DescribeClusterResponse
     {
@@ -36,7 +33,6 @@ package final class DescribeClusterHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(_ request: DescribeClusterRequest, _ reply: Reply<DescribeClusterResponse>) {
         let isController = loop.broker.config.controllerListeners.contains(reply.context.origin.listener)
         let own: EndpointType = isController ? .controller : .broker
@@ -91,7 +87,6 @@ package final class DescribeClusterHandler: APIHandler {
         var name: String { self == .broker ? "BROKER" : "CONTROLLER" }
     }
 
-    @_optimize(none)
     private func rejection(
         of request: DescribeClusterRequest, by own: EndpointType, _ context: RequestContext
     ) -> (ErrorCode, String)? {
@@ -118,7 +113,6 @@ package final class DescribeClusterHandler: APIHandler {
         )
     }
 
-    @_optimize(none)
     private func describeBrokers(
         _ request: DescribeClusterRequest, _ context: RequestContext,
         in response: inout DescribeClusterResponse
@@ -133,7 +127,6 @@ package final class DescribeClusterHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     private func describeVoters(in response: inout DescribeClusterResponse) {
         let leader = loop.topology.controller.value
         response.brokers = loop.broker.quorum.voters.map { voter in

@@ -11,7 +11,6 @@ package final class DescribeConfigsHandler: APIHandler {
     package init(loop: LoopEnvironment) { self.loop = loop }
 
     /// `route` checks each resource.
-    @_optimize(none)
     package static func accesses(of request: DescribeConfigsRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: DescribeConfigsRequest, with router: Router) -> Route<
@@ -23,7 +22,6 @@ package final class DescribeConfigsHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: DescribeConfigsRequest, _ error: ErrorCode, version: Int16)
         -> DescribeConfigsResponse
     {

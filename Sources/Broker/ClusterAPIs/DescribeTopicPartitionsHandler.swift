@@ -17,12 +17,10 @@ package final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
     package init(loop: LoopEnvironment) { self.loop = loop }
 
     /// `handle` checks each topic.
-    @_optimize(none)
     package static func accesses(of request: DescribeTopicPartitionsRequest, version: Int16) -> [Access] {
         []
     }
 
-    @_optimize(none)
     package static func errorResponse(
         to request: DescribeTopicPartitionsRequest, _ error: ErrorCode, version: Int16
     ) -> DescribeTopicPartitionsResponse {

@@ -13,7 +13,6 @@ struct FeatureReport {
     private var finalized: [(name: String, level: Int16)]
     private let epoch: Int64
 
-    @_optimize(none)
     init(_ image: ClusterImage, clientSoftware: String) {
         finalized = image.finalizedFeatures
         finalized.append((FeatureRange.kraft.name, FeatureRange.kraft.max))
@@ -30,7 +29,6 @@ struct FeatureReport {
         finalized.append((feature, level))
     }
 
-    @_optimize(none)
     func add(to response: inout ApiVersionsResponse, version: Int16) {
         // Version 3 cannot express a range that starts at 0 (KAFKA-17492).
         response.supportedFeatures = supported.filter { version >= 4 || $0.min > 0 }.map { range in

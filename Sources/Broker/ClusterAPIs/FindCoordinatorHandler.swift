@@ -13,7 +13,6 @@ package final class FindCoordinatorHandler: APIHandler {
     package init(loop: LoopEnvironment) { self.loop = loop }
 
     /// `route` checks each key.
-    @_optimize(none)
     package static func accesses(of request: FindCoordinatorRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: FindCoordinatorRequest, with router: Router) -> Route<
@@ -32,7 +31,6 @@ package final class FindCoordinatorHandler: APIHandler {
             request, items: \.coordinatorKeys, results: \.coordinators, .toBroker, destination: destination)
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: FindCoordinatorRequest, _ error: ErrorCode, version: Int16)
         -> FindCoordinatorResponse
     {

@@ -12,12 +12,10 @@ package final class ListConfigResourcesHandler: AnyBrokerHandler {
 
     package init(loop: LoopEnvironment) { self.loop = loop }
 
-    @_optimize(none)
     package static func accesses(of request: ListConfigResourcesRequest, version: Int16) -> [Access] {
         [Access(.describeConfigs, .cluster)]
     }
 
-    @_optimize(none)
     package static func errorResponse(
         to request: ListConfigResourcesRequest, _ error: ErrorCode, version: Int16
     ) -> ListConfigResourcesResponse {

@@ -24,10 +24,8 @@ package final class MetadataHandler: AnyBrokerHandler {
     }
 
     /// `handle` checks each topic.
-    @_optimize(none)
     package static func accesses(of request: MetadataRequest, version: Int16) -> [Access] { [] }
 
-    @_optimize(none)
     package static func errorResponse(to request: MetadataRequest, _ error: ErrorCode, version: Int16)
         -> MetadataResponse
     {
@@ -85,7 +83,6 @@ package final class MetadataHandler: AnyBrokerHandler {
 
     /// Names the other brokers, and this one only for partitions that cannot have moved. librdkafka and the Java
     /// client both prefer an open connection for their next request, so this one is closed.
-    @_optimize(none)
     private func redirect(_ request: MetadataRequest, _ reply: Reply<MetadataResponse>) {
         let (own, unavailable) = (loop.nodeID.value, ErrorCode.leaderNotAvailable.rawValue)
         var response = describe(request, reply.context)

@@ -13,10 +13,8 @@ package final class DescribeProducersHandler: APIHandler {
     package init(loop: LoopEnvironment) { self.loop = loop }
 
     /// `route` checks each topic.
-    @_optimize(none)
     package static func accesses(of request: DescribeProducersRequest, version: Int16) -> [Access] { [] }
 
-    @_optimize(none)
     package static func route(_ request: DescribeProducersRequest, with router: Router) -> Route<
         DescribeProducersRequest
     > {
@@ -30,14 +28,12 @@ package final class DescribeProducersHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(
         to request: DescribeProducersRequest, _ error: ErrorCode, version: Int16
     ) -> DescribeProducersResponse {
         response(to: request) { _, _, result in result.errorCode = error.rawValue }
     }
 
-    @_optimize(none)
     package func handle(_ request: DescribeProducersRequest, _ reply: Reply<DescribeProducersResponse>) {
         // This may wait for a write, or open a closed log.
         let topology = loop.topology
@@ -51,7 +47,6 @@ package final class DescribeProducersHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     private static func describe(_ request: DescribeProducersRequest, in topology: Topology)
         -> DescribeProducersResponse
     {

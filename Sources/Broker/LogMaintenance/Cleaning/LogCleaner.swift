@@ -71,7 +71,6 @@ package final class LogCleaner: MetadataObserver {
     }
 
     /// A task gets its share of the memory and the rate, beside those that run already.
-    @_optimize(none)
     private var settings: LogCleaning.Settings {
         let configs = loop.configs
         return LogCleaning.Settings(
@@ -98,7 +97,6 @@ package final class LogCleaner: MetadataObserver {
         }
     }
 
-    @_optimize(none)
     private func finish(_ cleaning: LogCleaning, in index: Int) {
         if cleaning.pauseMs > 0 { return schedules[index].pause(cleaning, at: loop.now) }
         for partition in cleaning.blocked.filter({ !schedules[index].wasBlocked($0.key) && $0.isLed }).prefix(

@@ -31,7 +31,6 @@ package final class RecordDeleter: LoopService {
 
     /// - Parameter deadline: until when the followers are waited for.
     /// - Parameter completion: receives one outcome per deletion.
-    @_optimize(none)
     package func delete(
         _ deletions: [Deletion], timeoutMs: Int32, deadline: Instant,
         completion: @escaping ([Outcome]) -> Void
@@ -85,7 +84,6 @@ package final class RecordDeleter: LoopService {
     }
 
     /// - Parameter stalled: the partitions whose high watermark did not move in time. Nothing is deleted from them.
-    @_optimize(none)
     private func trimRemote(
         _ deletions: [Deletion], stalled: Set<TopicPartition>, _ deadline: Instant,
         _ completion: @escaping ([Outcome]) -> Void
@@ -121,7 +119,6 @@ package final class RecordDeleter: LoopService {
     }
 
     /// - Parameter errors: of the deletions that have failed already, by position.
-    @_optimize(none)
     private func start(
         _ deletions: [Deletion], errors: [Int: ErrorCode], _ deadline: Instant,
         _ completion: @escaping ([Outcome]) -> Void

@@ -55,7 +55,6 @@ final class RecordDeletion: Work, @unchecked Sendable {
     }
 
     /// One sync for each log directory, whatever was asked for.
-    @_optimize(none)
     private func writeDown() {
         var rest = Array(targets.indices)
         while let first = rest.first {

@@ -77,7 +77,6 @@ package final class LogScrubber {
     }
 
     /// Asks the next in-sync replica for the corrupt batch, and last the bucket.
-    @_optimize(none)
     private func repair(_ scrub: LogScrub) {
         guard let partition = scrub.partition, let damage = scrub.damage else {
             invariantFailed("repair started without a corrupt batch")
@@ -116,7 +115,6 @@ package final class LogScrubber {
                 to: LoopID(0)))
     }
 
-    @_optimize(none)
     func stepEnded(_ scrub: LogScrub) {
         if let (disk, error) = scrub.failure { disks.failed(disk, error) }
         for (partition, readError) in scrub.needingCopy where partition.offlineReason == nil {

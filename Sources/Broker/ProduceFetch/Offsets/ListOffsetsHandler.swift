@@ -32,7 +32,6 @@ package final class ListOffsetsHandler: APIHandler {
     }
 
     /// `route` checks each topic.
-    @_optimize(none)
     package static func accesses(of request: ListOffsetsRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: ListOffsetsRequest, with router: Router) -> Route<ListOffsetsRequest>
@@ -58,7 +57,6 @@ package final class ListOffsetsHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: ListOffsetsRequest, _ error: ErrorCode, version: Int16)
         -> ListOffsetsResponse
     {

@@ -17,10 +17,8 @@ package final class OffsetForLeaderEpochHandler: APIHandler {
     package init(loop: LoopEnvironment) { self.loop = loop }
 
     /// `route` checks each topic.
-    @_optimize(none)
     package static func accesses(of request: OffsetForLeaderEpochRequest, version: Int16) -> [Access] { [] }
 
-    @_optimize(none)
     package static func route(_ request: OffsetForLeaderEpochRequest, with router: Router) -> Route<
         OffsetForLeaderEpochRequest
     > {
@@ -32,14 +30,12 @@ package final class OffsetForLeaderEpochHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(
         to request: OffsetForLeaderEpochRequest, _ error: ErrorCode, version: Int16
     ) -> OffsetForLeaderEpochResponse {
         response(to: request) { _, _ throws(ErrorCode) in throw error }
     }
 
-    @_optimize(none)
     package func handle(_ request: OffsetForLeaderEpochRequest, _ reply: Reply<OffsetForLeaderEpochResponse>)
     {
         let topology = loop.topology
@@ -57,7 +53,6 @@ package final class OffsetForLeaderEpochHandler: APIHandler {
     }
 
     /// For an epoch before the local log, that log gives only an upper limit. It stands if the bucket is unavailable.
-    @_optimize(none)
     private func refine(
         _ response: OffsetForLeaderEpochResponse, in topology: Topology,
         _ reply: Reply<OffsetForLeaderEpochResponse>

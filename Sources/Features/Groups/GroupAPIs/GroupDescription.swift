@@ -24,7 +24,6 @@ extension GroupDescription {
     }
 
     /// Sends each group to its coordinator, if the sender may describe it.
-    @_optimize(none)
     package static func route<Request>(
         _ request: Request, ids: WritableKeyPath<Request, [String]>,
         groups: WritableKeyPath<Request.Response, [Self]>, with router: Router
@@ -48,7 +47,6 @@ extension GroupDescription {
     }
 
     /// - Returns: the descriptions, and the state that must be committed before they are sent.
-    @_optimize(none)
     package static func collect(
         _ ids: [String], from groups: GroupCoordinator, for context: RequestContext, includesOperations: Bool,
         describe: (GroupShard, String) -> Self

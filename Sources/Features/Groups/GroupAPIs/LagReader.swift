@@ -1,12 +1,11 @@
 import BrokerRuntime
 import Client
-import CommitLog
+package import CommitLog
 import HashTreeCollections
 import Messages
 import Metadata
-import Partitions
+package import Partitions
 import Records
-import RemoteReads
 package import Requests
 package import Vocabulary
 
@@ -23,7 +22,7 @@ package final class LagReader {
     package struct Record: Hashable, Comparable {
         let partition: TopicPartition
         let topicID: TopicID
-        let offset: Offset
+        package let offset: Offset
 
         package init(partition: TopicPartition, topicID: TopicID, offset: Offset) {
             (self.partition, self.topicID, self.offset) = (partition, topicID, offset)
@@ -56,7 +55,7 @@ package final class LagReader {
     private static let earliest: Int64 = -2
 
     private let loop: LoopEnvironment
-    private lazy var remoteTimes: RemoteRecordTimes = RemoteRecordTimes(io: loop.remote)
+    private lazy var remoteTimes: any OlderRecordTimes = loop.registry.part()
     private let peers: PeerConnections
 
     package init(loop: LoopEnvironment, peers: PeerConnections) {
@@ -143,7 +142,7 @@ package final class LagReader {
             if let (partition, reader) = local(record.partition) {
                 if record.offset < reader.startOffset {
                     gathering.found[record] = remoteTimes.time(
-                        of: record, in: TieredReader(partition, reader))
+                        of: record, in: partition, reader)
                 } else {
                     reads.append((record, reader))
                 }
@@ -215,7 +214,13 @@ private final class LocalTimeReads: Work, @unchecked Sendable {
 }
 
 /// The batch's first timestamp is at most a few milliseconds before that of a record in it.
-func firstTime(in batches: [UInt8]) -> Timestamp? {
+/// Finds the timestamps of records that are no longer in the local log.
+package protocol OlderRecordTimes {
+    /// Nil until it is known. It does not wait.
+    func time(of record: LagReader.Record, in partition: Partition, _ local: LogReader) -> Timestamp?
+}
+
+package func firstTime(in batches: [UInt8]) -> Timestamp? {
     guard let header = try? BatchHeader(batches.span.bytes, at: 0) else { return nil }
     let hasBaseTimestamp = header.timestampType == .createTime && !header.hasDeleteHorizon
     return Timestamp(milliseconds: max(0, hasBaseTimestamp ? header.baseTimestamp : header.maxTimestamp))

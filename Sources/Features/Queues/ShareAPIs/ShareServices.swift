@@ -32,7 +32,6 @@ final class ShareServices {
     private var cachedRules: [ExactText: DeliveryRules] = [:]
     private var rulesVersion: UInt64 = 0
 
-    @_optimize(none)
     init(loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections, client: ShareStateClient) {
         self.loop = loop
         deadLetters = DeadLetterProducer(loop: loop, writer: writer, peers: peers)

@@ -19,7 +19,6 @@ package struct ClientList {
                 ? nil : (ErrorCode(rawValue: Int16(clamping: client.lastError)) ?? .unknownServerError).name
         }
 
-        @_optimize(none)
         package var json: JSON {
             let known = { (text: String) -> JSON in text.isEmpty ? .null : .string(text) }
             let reported = { (value: Double) -> JSON in value > 0 ? .number(value) : .null }

@@ -5,6 +5,7 @@ import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+import RemoteTransfers
 import Replicas
 import Vocabulary
 
@@ -27,7 +28,6 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
     private var nextCheck: Instant = Instant(nanoseconds: 0)
     private var enabledAt: Timestamp?
 
-    @_optimize(none)
     init(
         loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, roles: ReplicaRoles,
         disks: DiskMonitor, seed: UInt64

@@ -1,10 +1,12 @@
 package import BrokerCore
 package import BrokerRuntime
 package import Configuration
+import GroupAPIs
 package import Metadata
 import Partitions
 import RemoteLog
 package import RemoteReads
+import RemoteTransfers
 import Replicas
 import Replication
 import Requests
@@ -33,6 +35,7 @@ package struct TieringFeature: Feature {
             RemoteIO(loop: loop.id, broker: loop.broker, storage: storage, turn: loop.turn, work: loop.work) {
                 [timers = loop.timers] in timers.schedule(at: $0, $1)
             })
+        loop.registry.add(RemoteRecordTimes(io: loop.remote) as any OlderRecordTimes)
         services.fetcher.skipper = UploadSkipper(loop: loop)
     }
 

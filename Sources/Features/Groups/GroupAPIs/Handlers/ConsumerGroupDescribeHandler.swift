@@ -14,17 +14,14 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
     package init(groups: GroupCoordinator) { self.groups = groups }
 
     /// `route` checks each group.
-    @_optimize(none)
     package static func accesses(of request: ConsumerGroupDescribeRequest, version: Int16) -> [Access] { [] }
 
-    @_optimize(none)
     package static func route(_ request: ConsumerGroupDescribeRequest, with router: Router) -> Route<
         ConsumerGroupDescribeRequest
     > {
         Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
     }
 
-    @_optimize(none)
     package static func errorResponse(
         to request: ConsumerGroupDescribeRequest, _ error: ErrorCode, version: Int16
     ) -> ConsumerGroupDescribeResponse {
@@ -33,7 +30,6 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(
         _ request: ConsumerGroupDescribeRequest, _ reply: Reply<ConsumerGroupDescribeResponse>
     ) {

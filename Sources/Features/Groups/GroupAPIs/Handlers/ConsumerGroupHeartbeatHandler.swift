@@ -12,7 +12,6 @@ package final class ConsumerGroupHeartbeatHandler: APIHandler {
 
     package init(groups: GroupCoordinator) { self.groups = groups }
 
-    @_optimize(none)
     package static func accesses(of request: ConsumerGroupHeartbeatRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
             + (request.subscribedTopicNames ?? []).map { Access(.describe, topic: $0) }
@@ -24,7 +23,6 @@ package final class ConsumerGroupHeartbeatHandler: APIHandler {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    @_optimize(none)
     package static func errorResponse(
         to request: ConsumerGroupHeartbeatRequest, _ error: ErrorCode, version: Int16
     ) -> ConsumerGroupHeartbeatResponse {

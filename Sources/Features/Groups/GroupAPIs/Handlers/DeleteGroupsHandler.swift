@@ -21,10 +21,8 @@ package final class DeleteGroupsHandler: APIHandler {
     }
 
     /// `route` checks each group.
-    @_optimize(none)
     package static func accesses(of request: DeleteGroupsRequest, version: Int16) -> [Access] { [] }
 
-    @_optimize(none)
     package static func route(_ request: DeleteGroupsRequest, with router: Router) -> Route<
         DeleteGroupsRequest
     > {
@@ -35,7 +33,6 @@ package final class DeleteGroupsHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: DeleteGroupsRequest, _ error: ErrorCode, version: Int16)
         -> DeleteGroupsResponse
     {
@@ -44,7 +41,6 @@ package final class DeleteGroupsHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(_ request: DeleteGroupsRequest, _ reply: Reply<DeleteGroupsResponse>) {
         var dependencies: [ShardState] = []
         var shareGroups: Set<ExactText> = []

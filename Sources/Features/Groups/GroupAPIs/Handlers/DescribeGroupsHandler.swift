@@ -12,10 +12,8 @@ package final class DescribeGroupsHandler: APIHandler {
     package init(groups: GroupCoordinator) { self.groups = groups }
 
     /// `route` checks each group.
-    @_optimize(none)
     package static func accesses(of request: DescribeGroupsRequest, version: Int16) -> [Access] { [] }
 
-    @_optimize(none)
     package static func route(_ request: DescribeGroupsRequest, with router: Router) -> Route<
         DescribeGroupsRequest
     > {
@@ -35,7 +33,6 @@ package final class DescribeGroupsHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: DescribeGroupsRequest, _ error: ErrorCode, version: Int16)
         -> DescribeGroupsResponse
     {
@@ -44,7 +41,6 @@ package final class DescribeGroupsHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(_ request: DescribeGroupsRequest, _ reply: Reply<DescribeGroupsResponse>) {
         let permissions = groups.permissions(for: reply.context)
         var dependencies: [ShardState] = []

@@ -11,7 +11,6 @@ package final class HeartbeatHandler: APIHandler {
 
     package init(groups: GroupCoordinator) { self.groups = groups }
 
-    @_optimize(none)
     package static func accesses(of request: HeartbeatRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
     }
@@ -20,7 +19,6 @@ package final class HeartbeatHandler: APIHandler {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: HeartbeatRequest, _ error: ErrorCode, version: Int16)
         -> HeartbeatResponse
     {

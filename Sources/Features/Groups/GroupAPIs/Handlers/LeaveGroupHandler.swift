@@ -10,7 +10,6 @@ package final class LeaveGroupHandler: APIHandler {
 
     package init(groups: GroupCoordinator) { self.groups = groups }
 
-    @_optimize(none)
     package static func accesses(of request: LeaveGroupRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
     }
@@ -19,7 +18,6 @@ package final class LeaveGroupHandler: APIHandler {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: LeaveGroupRequest, _ error: ErrorCode, version: Int16)
         -> LeaveGroupResponse
     {

@@ -12,7 +12,6 @@ package final class ListGroupsHandler: APIHandler {
     package init(groups: GroupCoordinator) { self.groups = groups }
 
     /// `handle` filters the groups.
-    @_optimize(none)
     package static func accesses(of request: ListGroupsRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: ListGroupsRequest, with router: Router) -> Route<ListGroupsRequest> {
@@ -26,7 +25,6 @@ package final class ListGroupsHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: ListGroupsRequest, _ error: ErrorCode, version: Int16)
         -> ListGroupsResponse
     {

@@ -11,7 +11,6 @@ package final class OffsetCommitHandler: APIHandler {
     package init(groups: GroupCoordinator) { self.groups = groups }
 
     /// `route` checks each topic.
-    @_optimize(none)
     package static func accesses(of request: OffsetCommitRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
     }
@@ -31,7 +30,6 @@ package final class OffsetCommitHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: OffsetCommitRequest, _ error: ErrorCode, version: Int16)
         -> OffsetCommitResponse
     {

@@ -11,7 +11,6 @@ package final class OffsetDeleteHandler: APIHandler {
     package init(groups: GroupCoordinator) { self.groups = groups }
 
     /// `handle` checks each topic.
-    @_optimize(none)
     package static func accesses(of request: OffsetDeleteRequest, version: Int16) -> [Access] {
         [Access(.delete, group: request.groupId)]
     }
@@ -22,7 +21,6 @@ package final class OffsetDeleteHandler: APIHandler {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: OffsetDeleteRequest, _ error: ErrorCode, version: Int16)
         -> OffsetDeleteResponse
     {

@@ -12,7 +12,6 @@ package final class OffsetFetchHandler: APIHandler {
     package init(groups: GroupCoordinator) { self.groups = groups }
 
     /// From version 8, `route` checks each group. `handle` checks the topics.
-    @_optimize(none)
     package static func accesses(of request: OffsetFetchRequest, version: Int16) -> [Access] {
         version >= 8 ? [] : [Access(.describe, group: request.groupId)]
     }
@@ -28,7 +27,6 @@ package final class OffsetFetchHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: OffsetFetchRequest, _ error: ErrorCode, version: Int16)
         -> OffsetFetchResponse
     {

@@ -11,7 +11,6 @@ package final class SyncGroupHandler: APIHandler {
 
     package init(groups: GroupCoordinator) { self.groups = groups }
 
-    @_optimize(none)
     package static func accesses(of request: SyncGroupRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
     }
@@ -21,7 +20,6 @@ package final class SyncGroupHandler: APIHandler {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator(waitMs: .max))
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: SyncGroupRequest, _ error: ErrorCode, version: Int16)
         -> SyncGroupResponse
     {

@@ -20,7 +20,6 @@ package final class TxnOffsetCommitHandler: APIHandler {
     }
 
     /// `route` checks each topic.
-    @_optimize(none)
     package static func accesses(of request: TxnOffsetCommitRequest, version: Int16) -> [Access] {
         [Access(.write, transactionalID: request.transactionalId), Access(.read, group: request.groupId)]
     }
@@ -40,7 +39,6 @@ package final class TxnOffsetCommitHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: TxnOffsetCommitRequest, _ error: ErrorCode, version: Int16)
         -> TxnOffsetCommitResponse
     {

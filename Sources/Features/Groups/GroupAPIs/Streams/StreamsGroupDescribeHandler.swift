@@ -20,12 +20,10 @@ package final class StreamsGroupDescribeHandler: APIHandler {
     /// `route` checks each group.
     package static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    @_optimize(none)
     package static func route(_ request: Request, with router: Router) -> Route<Request> {
         Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
         -> StreamsGroupDescribeResponse
     {
@@ -34,7 +32,6 @@ package final class StreamsGroupDescribeHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(_ request: Request, _ reply: Reply<StreamsGroupDescribeResponse>) {
         guard groups.supportsStreamsProtocol else { return reply.fail(.unsupportedVersion) }
         let found = Described.collect(

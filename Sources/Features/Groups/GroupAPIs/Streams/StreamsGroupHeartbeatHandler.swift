@@ -20,7 +20,6 @@ package final class StreamsGroupHeartbeatHandler: APIHandler {
         self.dispatcher = dispatcher
     }
 
-    @_optimize(none)
     package static func accesses(of request: Request, version: Int16) -> [Access] {
         let topics = (request.topology?.subtopologies ?? []).flatMap { part -> [String] in
             part.sourceTopics + part.repartitionSinkTopics
@@ -33,7 +32,6 @@ package final class StreamsGroupHeartbeatHandler: APIHandler {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
         -> StreamsGroupHeartbeatResponse
     {

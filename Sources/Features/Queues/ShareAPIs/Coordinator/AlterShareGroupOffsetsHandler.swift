@@ -39,7 +39,6 @@ package final class AlterShareGroupOffsetsHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(
         _ request: AlterShareGroupOffsetsRequest, _ reply: Reply<AlterShareGroupOffsetsResponse>
     ) {
@@ -70,7 +69,6 @@ package final class AlterShareGroupOffsetsHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     private func check(
         _ wanted: AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic,
         _ permissions: Permissions,
@@ -100,7 +98,6 @@ package final class AlterShareGroupOffsetsHandler: APIHandler {
 }
 
 extension AlterShareGroupOffsetsHandler: AuditedHandler {
-    @_optimize(none)
     package static func changes(
         _ request: AlterShareGroupOffsetsRequest, _ response: AlterShareGroupOffsetsResponse, version: Int16
     ) -> [AdminChange] {

@@ -37,7 +37,6 @@ package final class DeleteShareGroupOffsetsHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(
         _ request: DeleteShareGroupOffsetsRequest, _ reply: Reply<DeleteShareGroupOffsetsResponse>
     ) {
@@ -76,7 +75,6 @@ package final class DeleteShareGroupOffsetsHandler: APIHandler {
 }
 
 extension DeleteShareGroupOffsetsHandler: AuditedHandler {
-    @_optimize(none)
     package static func changes(
         _ request: DeleteShareGroupOffsetsRequest, _ response: DeleteShareGroupOffsetsResponse, version: Int16
     ) -> [AdminChange] {

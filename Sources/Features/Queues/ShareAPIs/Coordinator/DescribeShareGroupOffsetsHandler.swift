@@ -30,7 +30,6 @@ package final class DescribeShareGroupOffsetsHandler: APIHandler {
         []
     }
 
-    @_optimize(none)
     package static func route(_ request: DescribeShareGroupOffsetsRequest, with router: Router) -> Route<
         DescribeShareGroupOffsetsRequest
     > {
@@ -41,7 +40,6 @@ package final class DescribeShareGroupOffsetsHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(
         to request: DescribeShareGroupOffsetsRequest, _ error: ErrorCode, version: Int16
     )
@@ -56,7 +54,6 @@ package final class DescribeShareGroupOffsetsHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(
         _ request: DescribeShareGroupOffsetsRequest, _ reply: Reply<DescribeShareGroupOffsetsResponse>
     ) {
@@ -78,7 +75,6 @@ package final class DescribeShareGroupOffsetsHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     private func topics(
         _ wanted: Wanted, _ queues: [QueueSnapshot.Counts], _ context: RequestContext, _ includesCounts: Bool
     ) -> [TopicResult] {

@@ -93,7 +93,6 @@ package final class ShareCoordinator: CoordinatorDelegate {
     }
 
     /// Sums each topic's partitions, which are adjacent.
-    @_optimize(none)
     private func gauges(_ snapshots: [QueueSnapshot], _ counts: [QueueSnapshot.Counts]) -> [QueueGauges] {
         var gauges: [QueueGauges] = []
         for (snapshot, counts) in zip(snapshots, counts) {

@@ -56,7 +56,6 @@ package final class ShareGroupAdmin: ShareGroupDeleter {
 
     /// Changes the queues of a group that has no members.
     /// - Parameter creates: a missing group is created.
-    @_optimize(none)
     func alter(
         _ request: AlterShareStateRequest, creates: Bool,
         completion: @escaping (Result<AlterShareStateResponse, ShareError>) -> Void
@@ -90,7 +89,6 @@ package final class ShareGroupAdmin: ShareGroupDeleter {
     }
 
     /// The queues go first, so that none outlives its group.
-    @_optimize(none)
     package func delete(_ group: String, completion: @escaping (ErrorCode) -> Void) {
         var request = AlterShareStateRequest()
         (request.groupId, request.deletesGroup) = (group, true)
@@ -114,7 +112,6 @@ package final class ShareGroupAdmin: ShareGroupDeleter {
     }
 
     /// An unknown group has no queues.
-    @_optimize(none)
     func describe(_ group: String, completion: @escaping (Result<[QueueSnapshot.Counts], ErrorCode>) -> Void)
     {
         if case .failure(let error) = groups.runtime.shard(for: group, writes: false) {

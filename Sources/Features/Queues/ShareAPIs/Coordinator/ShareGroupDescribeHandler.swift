@@ -21,14 +21,12 @@ package final class ShareGroupDescribeHandler: APIHandler {
     /// `route` checks each group.
     package static func accesses(of request: ShareGroupDescribeRequest, version: Int16) -> [Access] { [] }
 
-    @_optimize(none)
     package static func route(_ request: ShareGroupDescribeRequest, with router: Router) -> Route<
         ShareGroupDescribeRequest
     > {
         Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
     }
 
-    @_optimize(none)
     package static func errorResponse(
         to request: ShareGroupDescribeRequest, _ error: ErrorCode, version: Int16
     )
@@ -39,7 +37,6 @@ package final class ShareGroupDescribeHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(_ request: ShareGroupDescribeRequest, _ reply: Reply<ShareGroupDescribeResponse>) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
         let found = Described.collect(

@@ -17,7 +17,6 @@ package final class ShareGroupHeartbeatHandler: APIHandler {
         self.shares = shares
     }
 
-    @_optimize(none)
     package static func accesses(of request: ShareGroupHeartbeatRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
             + (request.subscribedTopicNames ?? []).map { Access(.describe, topic: $0) }
@@ -29,7 +28,6 @@ package final class ShareGroupHeartbeatHandler: APIHandler {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    @_optimize(none)
     package static func errorResponse(
         to request: ShareGroupHeartbeatRequest, _ error: ErrorCode, version: Int16
     )

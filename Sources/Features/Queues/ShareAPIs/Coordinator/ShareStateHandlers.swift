@@ -21,7 +21,6 @@ package final class ReadShareStateHandler: APIHandler {
         [.clusterAction]
     }
 
-    @_optimize(none)
     package static func route(_ request: ReadShareStateRequest, with router: Router) -> Route<
         ReadShareStateRequest
     > {
@@ -36,7 +35,6 @@ package final class ReadShareStateHandler: APIHandler {
         response(request.queues.map { _ in failure(error) })
     }
 
-    @_optimize(none)
     package func handle(_ request: ReadShareStateRequest, _ reply: Reply<ReadShareStateResponse>) {
         var bytesLeft = Self.responseBytesMax
         coordinator.apply(
@@ -130,7 +128,6 @@ package final class AlterShareStateHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(_ request: AlterShareStateRequest, _ reply: Reply<AlterShareStateResponse>) {
         let runtime = coordinator.runtime
         runtime.withShard(for: request.groupId, writes: true, request, reply) { shard in
@@ -167,7 +164,6 @@ package final class DescribeShareStateHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(_ request: DescribeShareStateRequest, _ reply: Reply<DescribeShareStateResponse>) {
         coordinator.runtime.withShard(for: request.groupId, writes: false, request, reply) {
             [coordinator] shard in
@@ -190,7 +186,6 @@ package final class ListShareStartOffsetsHandler: APIHandler {
 
     package static func accesses(of request: Request, version: Int16) -> [Access] { [.clusterAction] }
 
-    @_optimize(none)
     package static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(request, items: \.statePartitions, results: \.results, .toCoordinator) {
             router.coordinator(.share, partition: $0)
@@ -207,7 +202,6 @@ package final class ListShareStartOffsetsHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(_ request: Request, _ reply: Reply<ListShareStartOffsetsResponse>) {
         let wanted = Set(
             request.partitions.map { TopicIDPartition(topic: $0.topicId, partition: $0.partition) })

@@ -49,7 +49,6 @@ final class DeadLetterForwarder {
         }
     }
 
-    @_optimize(none)
     private func read(_ offsets: [Int64]) {
         guard let name = queue.rules.deadLetterTopic else { return finish(archiving: offsets) }
         let configs = loop.configs
@@ -71,7 +70,6 @@ final class DeadLetterForwarder {
         }
     }
 
-    @_optimize(none)
     private func produce(_ offsets: [Int64], from originals: [TaskBatch], to topic: Topic) {
         var batch = DeadLetterBatch(
             of: scope, bytesMax: topic.config.log.maxMessageBytes, now: loop.turn.now.timestamp)
@@ -92,7 +90,6 @@ final class DeadLetterForwarder {
 
     /// One letter must not block the others.
     /// - Returns: false if the batch cannot become smaller.
-    @_optimize(none)
     private func shrink(_ offsets: [Int64]) -> Bool {
         if offsets.count > 1 {
             sendsSingly = true
@@ -113,7 +110,6 @@ final class DeadLetterForwarder {
         didFinish()
     }
 
-    @_optimize(none)
     private func fail(_ problem: String) {
         loop.shareMetrics.deadLetterErrors.add(1)
         if errorLine.occurred(at: loop.now) != nil {

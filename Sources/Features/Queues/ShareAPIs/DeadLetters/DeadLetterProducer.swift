@@ -26,7 +26,6 @@ struct DeadLetterProducer {
     let writer: PartitionWriter
     let peers: PeerConnections
 
-    @_optimize(none)
     func produce(_ batch: [UInt8], to topic: Topic, partition index: Int32, completion: @escaping Completion)
     {
         guard let leader = loop.topology.image.partition(topic.id, index)?.leader, leader != .none else {
@@ -55,7 +54,6 @@ struct DeadLetterProducer {
         }
     }
 
-    @_optimize(none)
     private func append(
         _ batch: [UInt8], to topic: Topic, partition index: Int32, completion: @escaping Completion
     ) {

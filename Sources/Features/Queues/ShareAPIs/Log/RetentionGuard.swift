@@ -59,7 +59,6 @@ final class RetentionGuard {
 
     private var loop: LoopEnvironment { services.loop }
 
-    @_optimize(none)
     func add(_ check: RetentionCheck) {
         for (partition, expiry) in check.partitions {
             if let known = pending[partition.key], known.partition === partition {
@@ -71,7 +70,6 @@ final class RetentionGuard {
         if !isPolling { poll() }
     }
 
-    @_optimize(none)
     private func poll() {
         isPolling = !pending.isEmpty
         guard isPolling else { return }
@@ -86,7 +84,6 @@ final class RetentionGuard {
     }
 
     /// - Parameter completion: also receives whether every coordinator has responded.
-    @_optimize(none)
     private func listStartOffsets(in keys: [TopicIDPartition], completion: @escaping (Starts, Bool) -> Void) {
         var request = ListShareStartOffsetsRequest()
         request.partitions = keys.map { key in
@@ -113,7 +110,6 @@ final class RetentionGuard {
     }
 
     /// - Returns: false if the partition must be checked again.
-    @_optimize(none)
     private func decide(_ key: TopicIDPartition, _ starts: [(group: String, offset: Int64)], isComplete: Bool)
         -> Bool
     {
@@ -163,7 +159,6 @@ final class RetentionGuard {
         return isDone
     }
 
-    @_optimize(none)
     private func reportHold(_ partition: Partition, by group: String, at offset: Int64) {
         guard let count = holdLine.occurred(at: loop.now) else { return }
         loop.turn.log(

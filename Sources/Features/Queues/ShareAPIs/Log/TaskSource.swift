@@ -279,7 +279,6 @@ final class TaskSource {
     }
 
     /// - Returns: when to read again.
-    @_optimize(none)
     private func report(_ failure: ReadFailure, _ reader: TieredReader) -> Instant? {
         // Retention has overtaken the read.
         if failure.offset < reader.startOffset.value { return nil }

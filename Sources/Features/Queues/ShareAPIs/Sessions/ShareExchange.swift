@@ -138,7 +138,6 @@ final class ShareExchange: DelayedRequest {
 
     // MARK: - Forwarding
 
-    @_optimize(none)
     private func forward(_ part: Part, to broker: BrokerID, epoch: Int32) {
         session.upstreams.insert(broker)
         let request = request(for: part, epoch: epoch)
@@ -163,7 +162,6 @@ final class ShareExchange: DelayedRequest {
         }
     }
 
-    @_optimize(none)
     private func request(for part: Part, epoch: Int32) -> ShareFetchRequest {
         var request = ShareFetchRequest()
         (request.groupId, request.memberId) = (session.key.group.text, session.key.member.text)
@@ -195,7 +193,6 @@ final class ShareExchange: DelayedRequest {
         return request
     }
 
-    @_optimize(none)
     private static func outcome(of response: ShareFetchResponse) -> ShareOutcome {
         func error(_ code: Int16, _ message: String?) -> ShareError? {
             code == 0 ? nil : ShareError(ErrorCode(rawValue: code) ?? .unknownServerError, message)

@@ -28,7 +28,6 @@ final class QueueLoad {
 
     private var loop: LoopEnvironment { services.loop }
 
-    @_optimize(none)
     func read(from cursor: Int32 = -1) {
         var item = ReadShareStateRequest.Queue()
         (item.groupId, item.topicId, item.partition) = (scope.group, scope.key.topic, scope.key.partition)
@@ -38,7 +37,6 @@ final class QueueLoad {
         services.reads.submit(for: scope.group, .init(build: { [item] in item }, completion: received))
     }
 
-    @_optimize(none)
     private func received(_ result: ReadShareStateResponse.QueueResult?) {
         guard let result, result.errorCode == 0 else {
             return completion(
@@ -64,7 +62,6 @@ final class QueueLoad {
     }
 
     /// After an unclean election, new records can have offsets that the group has passed.
-    @_optimize(none)
     private func followTruncation(of queue: DeliveryQueue, in log: LogBounds) {
         let position = queue.position
         var end = min(position.nextOffset, log.reader.endOffset.value)
@@ -91,7 +88,6 @@ final class QueueLoad {
     }
 
     /// Applies `share.auto.offset.reset`.
-    @_optimize(none)
     private func start(_ queue: DeliveryQueue, in log: LogBounds) {
         func finish(at offset: Int64) {
             queue.skip(to: offset, leaderEpoch: log.epoch(before: offset))

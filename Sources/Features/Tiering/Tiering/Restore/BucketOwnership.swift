@@ -3,6 +3,7 @@ package import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+import RemoteTransfers
 package import Replicas
 package import Vocabulary
 
@@ -35,7 +36,6 @@ package struct BucketOwnership {
 
     /// From now on this cluster deletes the objects of its sources that it does not use.
     /// - Parameter oldestGone: `force` covers this source and the later ones. By default, only the last.
-    @_optimize(none)
     package func ownSources(force: Bool, since oldestGone: UUID128) {
         let remote = loop.image.remote
         guard !remote.sources.isEmpty, remote.schedule.restoring == nil else {
@@ -54,7 +54,6 @@ package struct BucketOwnership {
     }
 
     /// From here on, the claim protects this cluster's records in place of its lease.
-    @_optimize(none)
     private func claim(_ source: RemoteSource, force: Bool, then next: @escaping () -> Void) {
         // The operator may have removed the original's bucket.
         let steps = self.steps.onRefusal(next)
@@ -70,7 +69,6 @@ package struct BucketOwnership {
         }
     }
 
-    @_optimize(none)
     private func requireGone(_ source: RemoteSource, then next: @escaping () -> Void) {
         let layout = BucketLayout(source.history)
         func refuse(_ reason: String) {
@@ -109,7 +107,6 @@ package struct BucketOwnership {
     }
 
     /// A copy of a bucket still refers to the real objects of its ancestors, but its heartbeat is stale.
-    @_optimize(none)
     private func requireGoneIfCopied(
         _ source: RemoteSource, ancestors: ArraySlice<RemoteSource>, then next: @escaping () -> Void
     ) {
@@ -151,7 +148,6 @@ package struct BucketOwnership {
     }
 
     /// Gives up what was uploaded to a store that is lost. The leaders then upload their local logs.
-    @_optimize(none)
     package func resetStore(force: Bool) {
         guard loop.remoteSettings.isEnabled, let marker = loop.image.remote.schedule.marker,
             let history = loop.image.history

@@ -6,6 +6,7 @@ import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+import RemoteTransfers
 package import Replicas
 package import Vocabulary
 import Znodes
@@ -46,7 +47,6 @@ package final class ClusterRestore {
     /// - Parameters:
     ///   - history: nil if the location has only one.
     ///   - time: nil for the newest point.
-    @_optimize(none)
     package func restore(
         history: UUID128?, at time: Timestamp?, isDryRun: Bool, acceptsDamage: Bool, keepsExpired: Bool
     ) {
@@ -69,7 +69,6 @@ package final class ClusterRestore {
         }
     }
 
-    @_optimize(none)
     private func check(_ candidate: StoredPoint) {
         guard candidate.point.metadataVersion <= loop.image.metadataVersion.rawValue else {
             return fail(
@@ -89,7 +88,6 @@ package final class ClusterRestore {
     }
 
     /// The original looks for leases after it has written a newer point, so one on the newest is in time.
-    @_optimize(none)
     private func lease(_ candidate: StoredPoint, attempt: Int) {
         let renewal = Lease(point: candidate.name, holder: loop.image.history?.id ?? .zero).renewal(
             in: candidate.history, on: loop)
@@ -112,7 +110,6 @@ package final class ClusterRestore {
         }
     }
 
-    @_optimize(none)
     private func audit(_ stored: StoredPoint, attempt: Int = 1) {
         finder.locateAncestors(of: stored) { [self] candidate in
             RestorePointAudit(of: candidate, steps) { [self] findings in
@@ -130,7 +127,6 @@ package final class ClusterRestore {
     }
 
     /// Audits the few points before `candidate`, newest first, while `body` returns true.
-    @_optimize(none)
     private func auditEarlier(
         than candidate: StoredPoint, only keys: [TopicIDPartition]?,
         _ body: @escaping (StoredPoint, RestorePointAudit.Findings) -> Bool,
@@ -151,7 +147,6 @@ package final class ClusterRestore {
             }, then: next)
     }
 
-    @_optimize(none)
     private func report(_ findings: RestorePointAudit.Findings, of candidate: StoredPoint) {
         func line(_ key: TopicIDPartition) -> String {
             "\(candidate.name(of: key)) loses \(findings[key]!.losesAll ? "all" : "some of") its records: \(findings[key]!.reason)."
@@ -198,7 +193,6 @@ package final class ClusterRestore {
         }
     }
 
-    @_optimize(none)
     private func plan(_ candidate: StoredPoint) {
         let callback = LoopCallback<(Coordination, Int64)>(on: .control) { [self] znodes in
             steps.run { [configs = loop.effectiveConfigs, now = loop.turn.now.timestamp, keepsExpired] _ in
@@ -218,7 +212,6 @@ package final class ClusterRestore {
         loop.post(.quorum(ZnodeAccess.copyZnodes(callback)))
     }
 
-    @_optimize(none)
     private func apply(_ plan: RestorePlan) {
         inSequence(
             plan.steps.dropLast(), { self.submit(.restore(plan.history, $0, isLast: false), then: $1) }

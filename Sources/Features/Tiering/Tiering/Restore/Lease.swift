@@ -3,6 +3,7 @@ import CommitLog
 import Metadata
 import Ports
 import RemoteLog
+import RemoteTransfers
 import Replicas
 import Vocabulary
 
@@ -38,7 +39,6 @@ struct Lease {
     }
 
     /// Reads a history's leases, and deletes those that have expired or whose holder is among `replaced`.
-    @_optimize(none)
     static func readAll(
         of source: RemoteSource, replaced: [UUID128], on loop: ControlEnvironment, _ steps: BucketSteps,
         then next: @escaping ([(lease: Lease, expiry: Timestamp)]) -> Void

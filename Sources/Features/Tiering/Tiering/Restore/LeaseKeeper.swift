@@ -3,6 +3,7 @@ import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+import RemoteTransfers
 import Replicas
 import Vocabulary
 
@@ -43,7 +44,6 @@ final class LeaseKeeper {
         }
     }
 
-    @_optimize(none)
     func renewIfDue() {
         claimRecovered()
         for source in loop.image.remote.sources.map(loop.remote.storage.located) where !source.isOwned {

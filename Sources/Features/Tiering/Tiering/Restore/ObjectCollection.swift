@@ -3,6 +3,7 @@ import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+import RemoteTransfers
 import Replicas
 import Vocabulary
 
@@ -57,7 +58,6 @@ final class ObjectCollection {
 
     private var steps: BucketSteps { BucketSteps(io: loop.remote) { self.completion.take()?(.failure($0)) } }
 
-    @_optimize(none)
     func start() {
         steps.point(BucketLayout(history).points + point.name) { [self] stored, found in
             (image, behind) = (found, Set(stored.behind.keys))
@@ -93,7 +93,6 @@ final class ObjectCollection {
     }
 
     /// The earlier points of a source are kept for as long as this cluster's own. They also use its sources.
-    @_optimize(none)
     private func dropIfRetained(_ source: RemoteSource, then next: @escaping () -> Void) {
         let retentionMs = loop.remoteSettings.pointRetentionMs
         guard retentionMs > 0, owned.contains(source) else { return next() }
@@ -129,7 +128,6 @@ final class ObjectCollection {
         }
     }
 
-    @_optimize(none)
     private func readPoints(of source: RemoteSource, then next: @escaping () -> Void) {
         let (layout, isOwn) = (BucketLayout(source.history), source.history == history)
         readLeases(of: source) { [self] kept in
@@ -157,7 +155,6 @@ final class ObjectCollection {
     }
 
     /// The oldest point is the one of the last collection, unless none has ever completed.
-    @_optimize(none)
     private func readPrevious(_ oldest: String?, then next: @escaping () -> Void) {
         let layout = BucketLayout(history)
         steps.list(layout.cluster, at: nil, where: { [sweptKey] in $0 == sweptKey }) { [self] keys in
@@ -174,7 +171,6 @@ final class ObjectCollection {
     }
 
     /// - Parameter next: receives the keys of the leased points.
-    @_optimize(none)
     private func readLeases(of source: RemoteSource, then next: @escaping ([String]) -> Void) {
         let layout = BucketLayout(source.history)
         Lease.readAll(of: source, replaced: owned.map(\.history), on: loop, steps) { [self] leases in
@@ -193,7 +189,6 @@ final class ObjectCollection {
         }
     }
 
-    @_optimize(none)
     private func findPartitions(of source: RemoteSource, then next: @escaping () -> Void) {
         let prefix = BucketLayout(source.history).topics
         steps.send(.listDirectories(prefix: prefix), at: source.url) { [self] listed in
@@ -221,7 +216,6 @@ final class ObjectCollection {
         }
     }
 
-    @_optimize(none)
     private func sweepPartitions() {
         // A first manifest that came after the point is left to the next one.
         let keys = partitions.sorted().filter {
@@ -252,7 +246,6 @@ final class ObjectCollection {
         }
     }
 
-    @_optimize(none)
     private func sweep(_ key: TopicIDPartition, then next: @escaping () -> Void) {
         guard completion != nil else { return }
         let manifest = image.remote[key]?.manifest

@@ -1,6 +1,7 @@
 import BrokerRuntime
 import Metadata
 import RemoteLog
+import RemoteTransfers
 import Replicas
 import Vocabulary
 
@@ -31,7 +32,6 @@ final class ObjectCollector {
         return failures.reason
     }
 
-    @_optimize(none)
     func startIfDue() {
         let schedule = loop.image.remote.schedule
         guard !isRunning, !schedule.isCollected, !schedule.isForked, let newest = schedule.newest,

@@ -19,7 +19,6 @@ struct PartitionSweep {
     private var history: UUID128 { owned[0].history }
 
     /// - Parameter old: the manifest of an earlier point. With it, the cost depends only on what has changed.
-    @_optimize(none)
     func run(since old: RemoteLogState.Manifest?, _ steps: BucketSteps, then next: @escaping () -> Void) {
         // A nonce that two objects share only keeps an unused one.
         var used: Set<UInt64> = []
@@ -60,7 +59,6 @@ struct PartitionSweep {
     }
 
     /// The manifests between the two points, and the objects of failed uploads.
-    @_optimize(none)
     private func deleteUnlisted(
         in source: RemoteSource, after: Int64?, upTo last: Int64, except used: Set<UInt64>,
         _ steps: BucketSteps, then next: @escaping () -> Void
@@ -72,7 +70,6 @@ struct PartitionSweep {
         }
     }
 
-    @_optimize(none)
     private func deleteUnlisted(
         _ page: ObjectResponse, in source: RemoteSource, upTo last: Int64, except used: Set<UInt64>,
         _ steps: BucketSteps, then next: @escaping () -> Void

@@ -61,7 +61,6 @@ final class PointAssembly {
     }
 
     /// - Parameter sources: where they are now.
-    @_optimize(none)
     func keepTransactionsWhole(sources: [RemoteSource], _ steps: BucketSteps, then next: @escaping () -> Void)
     {
         guard !behind.isEmpty, image.topic(named: TopicName.transactionState) != nil,
@@ -86,7 +85,6 @@ final class PointAssembly {
         }
     }
 
-    @_optimize(none)
     private func holdBack(
         to delays: [TopicIDPartition: RestorePoint.Delay], of previous: ClusterImage, _ steps: BucketSteps,
         then next: @escaping () -> Void

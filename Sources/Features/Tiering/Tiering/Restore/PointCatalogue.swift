@@ -44,7 +44,6 @@ package struct PointCatalogue {
     }
 
     /// Without topics, by history and then oldest first.
-    @_optimize(none)
     package func list(history: UUID128?) {
         finder.skipsCorruptPoints = true
         var entries: [Entry] = []
@@ -76,7 +75,6 @@ package struct PointCatalogue {
 
     /// One point, with one topic or with all that have records. Without a name or a time, it is the newest that has
     /// records of the topic.
-    @_optimize(none)
     package func describe(history: UUID128?, name: String?, at time: Timestamp?, topic: String?) {
         // A check of the newest point must not pass for an earlier one.
         finder.skipsCorruptPoints = name == nil && (time != nil || topic != nil)
@@ -114,7 +112,6 @@ package struct PointCatalogue {
         return stored.image.topicsByName.filter { ids.contains($0.id) && $0.name == name ?? $0.name }
     }
 
-    @_optimize(none)
     private func finish(_ stored: StoredPoint?, topic name: String?, or absence: String) {
         guard let stored else { return completion(.failure(MetadataError(.resourceNotFound, absence))) }
         let (image, topics) = (stored.image, Self.topics(of: stored, named: name))

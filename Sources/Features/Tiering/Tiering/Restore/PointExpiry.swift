@@ -3,6 +3,7 @@ import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+import RemoteTransfers
 import Replicas
 import Vocabulary
 
@@ -30,7 +31,6 @@ final class PointExpiry {
     init(loop: ControlEnvironment) { self.loop = loop }
 
     /// - Parameter schedule: as it was a while ago, so that reads of older manifests have ended.
-    @_optimize(none)
     func run(
         _ schedule: RestoreSchedule, of history: UUID128,
         completion: @escaping (Result<Outcome, RemoteError>) -> Void
@@ -101,7 +101,6 @@ final class PointExpiry {
         steps.list(prefix) { next($0.map(BucketLayout.fileName)) }
     }
 
-    @_optimize(none)
     private func summarize(
         _ names: [String], _ layout: BucketLayout, _ steps: BucketSteps,
         then next: @escaping ([PointRetention.Summary]) -> Void
@@ -120,7 +119,6 @@ final class PointExpiry {
         }
     }
 
-    @_optimize(none)
     private func delete(
         _ expired: [String], keeping retention: PointRetention, _ schedule: RestoreSchedule,
         _ history: UUID128, _ steps: BucketSteps,
@@ -172,7 +170,6 @@ final class PointExpiry {
     }
 
     /// The parts of older points, and the tombstones of those that are gone.
-    @_optimize(none)
     private func removeLeftovers(
         before newest: RestoreSchedule.Point, _ layout: BucketLayout, _ steps: BucketSteps,
         then next: @escaping () -> Void

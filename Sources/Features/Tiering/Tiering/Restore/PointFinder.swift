@@ -4,6 +4,7 @@ import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+import RemoteTransfers
 import Replicas
 import Vocabulary
 
@@ -45,7 +46,6 @@ final class PointFinder {
     }
 
     /// - Parameter next: receives nil if the point is gone, or was skipped.
-    @_optimize(none)
     func load(
         _ name: String, of history: UUID128, attempt: Int = 1, then next: @escaping (StoredPoint?) -> Void
     ) {
@@ -65,7 +65,6 @@ final class PointFinder {
     }
 
     /// Visits a history's points from the newest on, while `body` calls its second argument.
-    @_optimize(none)
     func forEach(
         of history: UUID128, attempt: Int = 1, _ body: @escaping (StoredPoint, @escaping () -> Void) -> Void,
         then next: @escaping () -> Void
@@ -93,7 +92,6 @@ final class PointFinder {
     }
 
     /// The newest point that is not after `time`.
-    @_optimize(none)
     func point(of history: UUID128, at time: Timestamp, then next: @escaping (StoredPoint) -> Void) {
         var oldest: Timestamp?
         newest(
@@ -138,7 +136,6 @@ final class PointFinder {
         "That restore point has expired, and its cluster may be deleting its objects. If that cluster is stopped, or this bucket is a copy, add --force."
     )
 
-    @_optimize(none)
     func locateAncestors(of stored: StoredPoint, then next: @escaping (StoredPoint) -> Void) {
         var located = stored
         inSequence(Array(stored.ancestors.indices)[...]) { [self] index, proceed in
@@ -153,7 +150,6 @@ final class PointFinder {
 
     /// The newest point of the one cluster that is meant.
     /// - Parameter history: nil if the location has only one.
-    @_optimize(none)
     func choose(_ history: UUID128?, includesOwn: Bool, then next: @escaping (StoredPoint) -> Void) {
         histories { [self] all in
             var found: [StoredPoint] = []
@@ -170,7 +166,6 @@ final class PointFinder {
         }
     }
 
-    @_optimize(none)
     private func choose(from found: [StoredPoint], includesOwn: Bool) throws(MetadataError) -> StoredPoint {
         var candidates = found.filter {
             $0.history != loop.image.history?.id || includesOwn && $0.image.remote.hasLogs

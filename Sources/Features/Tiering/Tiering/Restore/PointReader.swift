@@ -3,6 +3,7 @@ package import CommitLog
 package import Metadata
 import Ports
 import RemoteLog
+import RemoteTransfers
 package import Replicas
 package import Vocabulary
 
@@ -46,7 +47,6 @@ package final class PointReader {
 
     package init(loop: ControlEnvironment) { self.loop = loop }
 
-    @_optimize(none)
     package func read(_ order: Order, completion: @escaping (Result<Page, MetadataError>) -> Void) {
         let finder: PointFinder
         do { finder = try PointFinder(at: order.location, loop: loop) { completion(.failure($0)) } } catch {
@@ -79,7 +79,6 @@ package final class PointReader {
         }
     }
 
-    @_optimize(none)
     private func open(_ order: Order, _ finder: PointFinder, then next: @escaping (StoredPoint?) -> Void) {
         if let known = opened?.point,
             (known.url, known.history, known.name) == (finder.url, order.history, order.point)
@@ -98,7 +97,6 @@ package final class PointReader {
     }
 
     /// See `PointExpiry` for the order of the steps.
-    @_optimize(none)
     private func hold(
         _ stored: StoredPoint, by lease: Lease?, isForced: Bool, _ finder: PointFinder,
         then next: @escaping (Bool) -> Void
@@ -128,7 +126,6 @@ package final class PointReader {
         }
     }
 
-    @_optimize(none)
     private func read(
         _ order: Order, in stored: StoredPoint, _ steps: BucketSteps,
         completion: @escaping (Result<Page, MetadataError>) -> Void

@@ -21,7 +21,6 @@ struct PointThinning {
 
     private var layout: BucketLayout { BucketLayout(history) }
 
-    @_optimize(none)
     func run(then next: @escaping () -> Void) {
         steps.point(layout.points + later[0].name) { _, image in
             guard let earlier else { return sweep(image.remote, after: nil, then: next) }
@@ -29,7 +28,6 @@ struct PointThinning {
         }
     }
 
-    @_optimize(none)
     private func sweep(
         _ logs: RemoteImage, after before: (point: RestorePoint, logs: RemoteImage)?,
         then next: @escaping () -> Void
@@ -62,7 +60,6 @@ struct PointThinning {
         }
     }
 
-    @_optimize(none)
     private func drop(
         _ name: String, _ sweeps: [TopicIDPartition: PartitionSweep], then next: @escaping () -> Void
     ) {

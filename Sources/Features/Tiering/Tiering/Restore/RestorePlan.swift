@@ -29,7 +29,6 @@ package struct RestorePlan {
     private(set) var steps: [[MetadataRecord]] = [[]]
     private(set) var znodeSteps: [ImportStep] = []
 
-    @_optimize(none)
     init(
         _ stored: StoredPoint, into target: EffectiveConfigs, znodes: (Coordination, zxid: Int64),
         now: Timestamp, keepsExpired: Bool
@@ -92,7 +91,6 @@ package struct RestorePlan {
         steps[steps.count - 1] += records
     }
 
-    @_optimize(none)
     private mutating func add(
         _ topic: TopicState, of image: ClusterImage, pinned: [(String, String)], brokerCount: Int
     ) {
@@ -138,7 +136,6 @@ package struct RestorePlan {
                 hasRecords: image.isTiered(topic.name)))
     }
 
-    @_optimize(none)
     private mutating func addZnodes(of point: RestorePoint, to coordination: Coordination, zxid: Int64) throws
     {
         var (target, export, isComplete) = (TargetTree(), TreeExport(coordination, zxid: zxid), false)

@@ -36,7 +36,6 @@ final class RestorePointAudit {
         BucketSteps(io: outer.io) { [self] in if completion.take() != nil { outer.fail($0) } }
     }
 
-    @_optimize(none)
     func advance() {
         while completion != nil, runningCount < Self.concurrency, let key = remaining.popFirst() {
             guard let manifest = logs[key]?.manifest else { continue }
@@ -49,7 +48,6 @@ final class RestorePointAudit {
         if runningCount == 0 { completion.take()?(findings) }
     }
 
-    @_optimize(none)
     private func check(
         _ key: TopicIDPartition, _ manifest: RemoteLogState.Manifest, then next: @escaping (Damage?) -> Void
     ) {

@@ -5,6 +5,7 @@ import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+import RemoteTransfers
 import Replicas
 import TransactionAPIs
 import Vocabulary
@@ -74,7 +75,6 @@ final class RestorePointCut {
                 || loop.now.milliseconds(since: failingSince ?? loop.now) >= patienceMs)
     }
 
-    @_optimize(none)
     private func enter(_ phase: RestoreSchedule.Phase, of attempt: Attempt) {
         guard loop.remoteSettings.isEnabled else { return fail(attempt, ObjectError.noStore.description) }
         if let error = loop.remote.storage.counters.storeError, error.reason == .notFound {
@@ -267,7 +267,6 @@ final class RestorePointCut {
         if end == nil { add(partition.tier.log ?? RemoteLogState(), end: partition.logEnd) }
     }
 
-    @_optimize(none)
     private func finishIfUploaded(_ attempt: Attempt) {
         guard attempt.pending.isEmpty, attempt.hasReleasedCommits, !attempt.isWritingPart, !attempt.hasFailed,
             current === attempt,

@@ -6,6 +6,7 @@ import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
+import RemoteTransfers
 import Replicas
 import Vocabulary
 import Znodes
@@ -106,7 +107,6 @@ final class RestorePointWriter {
             [("reason", problem), ("attempts", "\(failures.count)")])
     }
 
-    @_optimize(none)
     private func write(_ attempt: RestoreSchedule.Point) {
         let steps = BucketSteps(io: loop.remote) { [unowned self] in
             submit(
@@ -149,7 +149,6 @@ final class RestorePointWriter {
         }
     }
 
-    @_optimize(none)
     private func upload(
         _ point: RestorePoint, digest: UUID128, _ attempt: RestoreSchedule.Point, _ image: ClusterImage,
         _ steps: BucketSteps
@@ -179,7 +178,6 @@ final class RestorePointWriter {
         }
     }
 
-    @_optimize(none)
     private func put(
         _ bytes: [UInt8], _ attempt: RestoreSchedule.Point, _ image: ClusterImage, _ steps: BucketSteps,
         finish: RemoteCommand

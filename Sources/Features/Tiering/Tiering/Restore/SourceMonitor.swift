@@ -3,6 +3,7 @@ import Metadata
 import Ports
 import RemoteLog
 import RemoteReads
+import RemoteTransfers
 import Replicas
 import Vocabulary
 
@@ -20,7 +21,6 @@ final class SourceMonitor {
 
     var areLocated: Bool { elsewhere.allSatisfy { searched.contains($0.history) } }
 
-    @_optimize(none)
     func check() {
         guard !isSearching else { return }
         let unreadable = loop.remote.storage.takeUnreadableSources()
@@ -65,7 +65,6 @@ extension RemoteSource {
     /// Looks at the recorded URL, and then where its objects would be if they had moved together with those at `home`.
     /// Keys begin with the history id, so no other cluster's objects can be taken for them.
     /// - Parameter home: nil for the cluster's own store.
-    @_optimize(none)
     func locate(near home: String?, on loop: ControlEnvironment, then next: @escaping (Location) -> Void) {
         guard let url else { return next(.found(self)) }
         var outcome = Location.absent

@@ -15,7 +15,6 @@ package final class AddOffsetsToTxnHandler: APIHandler {
         self.transactions = transactions
     }
 
-    @_optimize(none)
     package static func accesses(of request: AddOffsetsToTxnRequest, version: Int16) -> [Access] {
         [Access(.write, transactionalID: request.transactionalId), Access(.read, group: request.groupId)]
     }
@@ -26,7 +25,6 @@ package final class AddOffsetsToTxnHandler: APIHandler {
         Route(to: router.coordinator(.transaction, of: request.transactionalId), .toCoordinator)
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: AddOffsetsToTxnRequest, _ error: ErrorCode, version: Int16)
         -> AddOffsetsToTxnResponse
     {

@@ -14,7 +14,6 @@ package final class AddPartitionsToTxnHandler: APIHandler {
     package init(transactions: TransactionCoordinator) { self.transactions = transactions }
 
     /// `handle` checks a client's topics. A broker has checked them before it sends a later version.
-    @_optimize(none)
     package static func accesses(of request: AddPartitionsToTxnRequest, version: Int16) -> [Access] {
         [version >= 4 ? .clusterAction : Access(.write, transactionalID: request.v3AndBelowTransactionalId)]
     }
@@ -31,7 +30,6 @@ package final class AddPartitionsToTxnHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(
         to request: AddPartitionsToTxnRequest, _ error: ErrorCode, version: Int16
     ) -> AddPartitionsToTxnResponse {
@@ -88,7 +86,6 @@ package final class AddPartitionsToTxnHandler: APIHandler {
     }
 
     /// If one topic is denied, none is added. Clients may not add internal topics.
-    @_optimize(none)
     private func denial(of request: AddPartitionsToTxnRequest, _ context: RequestContext)
         -> AddPartitionsToTxnResponse?
     {

@@ -12,10 +12,8 @@ package final class DescribeTransactionsHandler: APIHandler {
     package init(transactions: TransactionCoordinator) { self.transactions = transactions }
 
     /// `route` checks each transactional id, and `handle` filters the topics.
-    @_optimize(none)
     package static func accesses(of request: DescribeTransactionsRequest, version: Int16) -> [Access] { [] }
 
-    @_optimize(none)
     package static func route(_ request: DescribeTransactionsRequest, with router: Router) -> Route<
         DescribeTransactionsRequest
     > {
@@ -27,7 +25,6 @@ package final class DescribeTransactionsHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(
         to request: DescribeTransactionsRequest, _ error: ErrorCode, version: Int16
     ) -> DescribeTransactionsResponse {
@@ -36,7 +33,6 @@ package final class DescribeTransactionsHandler: APIHandler {
         return response
     }
 
-    @_optimize(none)
     package func handle(_ request: DescribeTransactionsRequest, _ reply: Reply<DescribeTransactionsResponse>)
     {
         let permissions = transactions.permissions(for: reply.context)

@@ -10,7 +10,6 @@ package final class EndTxnHandler: APIHandler {
 
     package init(transactions: TransactionCoordinator) { self.transactions = transactions }
 
-    @_optimize(none)
     package static func accesses(of request: EndTxnRequest, version: Int16) -> [Access] {
         [Access(.write, transactionalID: request.transactionalId)]
     }
@@ -19,7 +18,6 @@ package final class EndTxnHandler: APIHandler {
         Route(to: router.coordinator(.transaction, of: request.transactionalId), .toCoordinator)
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: EndTxnRequest, _ error: ErrorCode, version: Int16)
         -> EndTxnResponse
     {

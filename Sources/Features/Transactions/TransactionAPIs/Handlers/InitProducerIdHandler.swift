@@ -15,7 +15,6 @@ package final class InitProducerIdHandler: APIHandler {
     }
 
     /// `route` checks a producer without a transactional id.
-    @_optimize(none)
     package static func accesses(of request: InitProducerIdRequest, version: Int16) -> [Access] {
         guard let id = request.transactionalId else { return [] }
         return [Access(.write, transactionalID: id)]
@@ -33,7 +32,6 @@ package final class InitProducerIdHandler: APIHandler {
         return Route(to: denied ?? .here)
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: InitProducerIdRequest, _ error: ErrorCode, version: Int16)
         -> InitProducerIdResponse
     {

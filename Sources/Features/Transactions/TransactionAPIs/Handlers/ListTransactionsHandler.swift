@@ -18,7 +18,6 @@ package final class ListTransactionsHandler: APIHandler {
     }
 
     /// `handle` filters the transactional ids.
-    @_optimize(none)
     package static func accesses(of request: ListTransactionsRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: ListTransactionsRequest, with router: Router) -> Route<
@@ -41,7 +40,6 @@ package final class ListTransactionsHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: ListTransactionsRequest, _ error: ErrorCode, version: Int16)
         -> ListTransactionsResponse
     {

@@ -27,7 +27,6 @@ package final class WriteTxnMarkersHandler: APIHandler {
     }
 
     /// `route` checks the two permissions of which one is needed.
-    @_optimize(none)
     package static func accesses(of request: WriteTxnMarkersRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: WriteTxnMarkersRequest, with router: Router) -> Route<
@@ -53,7 +52,6 @@ package final class WriteTxnMarkersHandler: APIHandler {
         }
     }
 
-    @_optimize(none)
     package static func errorResponse(to request: WriteTxnMarkersRequest, _ error: ErrorCode, version: Int16)
         -> WriteTxnMarkersResponse
     {

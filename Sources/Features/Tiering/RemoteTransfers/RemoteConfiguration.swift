@@ -2,17 +2,19 @@ import BrokerRuntime
 import Configuration
 import Metadata
 import RemoteLog
-import RemoteReads
-import Replicas
+package import RemoteReads
+package import Replicas
 
 /// Keeps the control loop's settings, and the broker's limits, in line with the properties.
-final class RemoteConfiguration: MetadataObserver {
+package final class RemoteConfiguration: MetadataObserver {
     private let loop: ControlEnvironment
     private(set) var settings: RemoteSettings
 
-    init(loop: ControlEnvironment) { (self.loop, settings) = (loop, RemoteSettings(loop.effectiveConfigs)) }
+    package init(loop: ControlEnvironment) {
+        (self.loop, settings) = (loop, RemoteSettings(loop.effectiveConfigs))
+    }
 
-    func configChanged() {
+    package func configChanged() {
         let (storage, configs) = (loop.remote.storage, loop.effectiveConfigs)
         settings = RemoteSettings(configs)
         storage.copyRate.limit(to: settings.copyBytesPerSecond)
@@ -22,6 +24,6 @@ final class RemoteConfiguration: MetadataObserver {
 }
 
 extension ControlEnvironment {
-    var remote: RemoteIO { registry.part() }
-    var remoteSettings: RemoteSettings { (registry.part() as RemoteConfiguration).settings }
+    package var remote: RemoteIO { registry.part() }
+    package var remoteSettings: RemoteSettings { (registry.part() as RemoteConfiguration).settings }
 }

@@ -1,29 +1,29 @@
 import BrokerRuntime
-import CommitLog
+package import CommitLog
 import LogMaintenance
 import Metadata
-import Partitions
+package import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
-import Replicas
-import Vocabulary
+package import Replicas
+package import Vocabulary
 
 /// Applies `retention.ms` and `retention.bytes` to tiered partitions, by moving their log start in the metadata.
 /// Replicas and manifests follow. Deleting all that is uploaded needs no request to the store, so an outage
 /// cannot make a local log outgrow its total retention.
-final class RemoteRetention {
+package final class RemoteRetention {
     private let loop: ControlEnvironment
     private let controller: ControllerClient
     private var checking: Set<TopicIDPartition> = []
     private var failureLine: RepeatedLine = RepeatedLine()
 
-    init(loop: ControlEnvironment, controller: ControllerClient) {
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
         (self.loop, self.controller) = (loop, controller)
     }
 
     /// - Parameter includesLocal: records that are not uploaded may be due.
-    func check(_ partition: Partition, _ config: LogConfig, includesLocal: Bool) {
+    package func check(_ partition: Partition, _ config: LogConfig, includesLocal: Bool) {
         // During a restore, the share groups that hold records back may not be there yet.
         guard config.cleanupDelete, partition.tier.isTiered, let epoch = partition.epochLed,
             loop.image.remote.schedule.restoring == nil
@@ -103,7 +103,7 @@ final class RemoteRetention {
         loop.post(Mail(RetentionCheck([(partition, expiry)]), to: LoopID(0)))
     }
 
-    func trim(_ partition: Partition, to start: Offset) {
+    package func trim(_ partition: Partition, to start: Offset) {
         guard let epoch = partition.epochLed, start > partition.tier.logStart,
             start <= partition.highWatermark
         else { return }

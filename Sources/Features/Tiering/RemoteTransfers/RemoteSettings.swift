@@ -4,18 +4,18 @@ import Metadata
 import RemoteLog
 
 /// The broker's properties for tiered storage.
-struct RemoteSettings {
+package struct RemoteSettings {
     /// Also while `metadata.version` is too low.
-    let isConfigured: Bool
-    let isEnabled: Bool
-    let url: String
-    let taskIntervalMs: Int64
-    let uploadIntervalMs: Int64
-    let leaseMs: Int64
+    package let isConfigured: Bool
+    package let isEnabled: Bool
+    package let url: String
+    package let taskIntervalMs: Int64
+    package let uploadIntervalMs: Int64
+    package let leaseMs: Int64
     /// Whether restore points can be partial, and are marked before they are deleted.
-    let retainsPoints: Bool
-    let pointRetentionMs: Int64
-    let copyBytesPerSecond: Int64
+    package let retainsPoints: Bool
+    package let pointRetentionMs: Int64
+    package let copyBytesPerSecond: Int64
 
     init(_ configs: EffectiveConfigs) {
         // Leaves room for arithmetic.
@@ -33,7 +33,7 @@ struct RemoteSettings {
         copyBytesPerSecond = configs[TieringProperties.copyMaxBytesPerSecond]
     }
 
-    func backoffMs(afterFailures count: Int) -> Int64 {
+    package func backoffMs(afterFailures count: Int) -> Int64 {
         min(100 << min(count, 20), max(taskIntervalMs, 1000))
     }
 }

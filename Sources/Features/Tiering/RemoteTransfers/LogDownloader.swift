@@ -1,16 +1,16 @@
 import BrokerRuntime
 import CommitLog
 import Metadata
-import Partitions
+package import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
-import Replicas
+package import Replicas
 import Vocabulary
 
 /// Restores the elected replicas that lack uploaded records, after a cluster restore or an unclean election, and then
 /// lets them lead. Otherwise they would write other records at the same offsets.
-final class LogDownloader {
+package final class LogDownloader {
     private struct Job {
         let partition: Partition
         let epoch: LeaderEpoch
@@ -33,14 +33,14 @@ final class LogDownloader {
     private var lastFailure: (key: TopicIDPartition, reason: String)?
     private var failureLine: RepeatedLine = RepeatedLine()
 
-    init(loop: ControlEnvironment, roles: ReplicaRoles, disks: DiskMonitor) {
+    package init(loop: ControlEnvironment, roles: ReplicaRoles, disks: DiskMonitor) {
         (self.loop, self.roles, self.disks) = (loop, roles, disks)
     }
 
-    var count: Int { current.count }
-    var problem: String? { lastFailure.flatMap { current[$0.key] == nil ? nil : $0.reason } }
+    package var count: Int { current.count }
+    package var problem: String? { lastFailure.flatMap { current[$0.key] == nil ? nil : $0.reason } }
 
-    func add(_ partition: Partition) {
+    package func add(_ partition: Partition) {
         let job = Job(partition: partition, epoch: partition.leaderEpoch)
         guard !isListed(job), let log = partition.tier.log else { return }
         current[partition.key] = job
@@ -102,7 +102,6 @@ final class LogDownloader {
         if let state = loop.image.partitions[job.partition.key] { roles.assign(state, to: job.partition) }
     }
 
-    @_optimize(none)
     private func retry(_ job: Job, after error: RemoteError) {
         var job = job
         job.failures += 1

@@ -6,12 +6,12 @@ import Partitions
 import RemoteLog
 import RemoteReads
 import Replication
-import Requests
+package import Requests
 import Vocabulary
 
 /// Gives a new or repaired follower the producer state of the records that its leader has only in the bucket. With
 /// `follower.fetch.last.tiered.offset.enable`, it begins after all uploaded records (KIP-1023).
-final class UploadSkipper: RecordSkipper {
+package final class UploadSkipper: RecordSkipper {
     /// After that, the follower copies the leader's local log instead.
     private static let waitMaxMs: Int64 = 3000
     private static let pollMs: Int64 = 50
@@ -21,7 +21,7 @@ final class UploadSkipper: RecordSkipper {
     private var attempts: [TopicIDPartition: Offset?] = [:]
     private var failureLine: RepeatedLine = RepeatedLine()
 
-    init(loop: LoopEnvironment) { self.loop = loop }
+    package init(loop: LoopEnvironment) { self.loop = loop }
 
     func forget(_ key: TopicIDPartition) { if !attempts.isEmpty { attempts[key] = nil } }
 

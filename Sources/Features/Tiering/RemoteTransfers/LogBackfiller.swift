@@ -2,15 +2,15 @@ import BrokerRuntime
 import CommitLog
 import HashTreeCollections
 import Metadata
-import Partitions
+package import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
-import Replicas
+package import Replicas
 import Vocabulary
 
 /// Runs a `LogBackfill` for each replica of a topic with `remote.storage.download`, one for each log directory at a time.
-final class LogBackfiller {
+package final class LogBackfiller {
     private final class Job {
         let backfill: LogBackfill
         var isRunning: Bool = false
@@ -30,16 +30,16 @@ final class LogBackfiller {
     private var lastFailure: (partition: Partition, reason: String)?
     private var failureLine: RepeatedLine = RepeatedLine()
 
-    init(loop: ControlEnvironment, topics: HostedTopics, disks: DiskMonitor) {
+    package init(loop: ControlEnvironment, topics: HostedTopics, disks: DiskMonitor) {
         (self.loop, self.topics, self.disks) = (loop, topics, disks)
     }
 
-    var problem: String? {
+    package var problem: String? {
         lastFailure.flatMap { isWanted($0.partition) ? "\($0.partition.id): \($0.reason)" : nil }
     }
 
     /// - Parameter partitions: all whose topic has the config.
-    func check(_ partitions: [Partition]) {
+    package func check(_ partitions: [Partition]) {
         if waiting.isEmpty { waiting = partitions[...] }
         for job in jobs where !job.isRunning { run(job) }
         startWaiting()
@@ -73,7 +73,6 @@ final class LogBackfiller {
         }
     }
 
-    @_optimize(none)
     private func run(_ job: Job) {
         let (backfill, partition) = (job.backfill, job.backfill.partition)
         let goesOn = isWanted(partition) && job.failures < Self.failuresMax

@@ -1,4 +1,6 @@
 import BrokerRuntime
+import CommitLog
+import GroupAPIs
 import Partitions
 import RemoteLog
 import RemoteReads
@@ -6,7 +8,7 @@ import Vocabulary
 
 /// The timestamps of lagging groups' next records in the bucket. A round of the lag monitor does not wait for
 /// them: it gets those that an earlier round has asked for.
-final class RemoteRecordTimes {
+final class RemoteRecordTimes: OlderRecordTimes {
     private static let loadingMax: Int = 16
     private static let knownMax: Int = 10_000
 
@@ -16,7 +18,8 @@ final class RemoteRecordTimes {
 
     init(io: RemoteIO) { self.io = io }
 
-    func time(of record: LagReader.Record, in reader: TieredReader) -> Timestamp? {
+    func time(of record: LagReader.Record, in partition: Partition, _ local: LogReader) -> Timestamp? {
+        let reader = TieredReader(partition, local)
         func read(_ objects: RemoteObjects) throws(RemoteError) -> Timestamp? {
             defer { objects.readAhead = [] }
             return firstTime(

@@ -2,15 +2,15 @@ import BrokerRuntime
 import CommitLog
 import HashTreeCollections
 import Metadata
-import Partitions
+package import Partitions
 import Records
 import RemoteLog
 import RemoteReads
-import Replicas
+package import Replicas
 import Vocabulary
 
 /// Checks that a replica has all that the bucket has, before `topic disable-tiering` gives up the other copy.
-final class SegmentFileCheck {
+package final class SegmentFileCheck {
     private enum Finding: Equatable { case intact, missingFile, onlyInBucket(Offset) }
 
     /// Looks once through the uploaded part of a log for gaps in which the bucket has records.
@@ -50,11 +50,11 @@ final class SegmentFileCheck {
     private var findings: [TopicIDPartition: Finding] = [:]
     private var scans: [TopicIDPartition: GapScan] = [:]
     private var running: Set<TopicIDPartition> = []
-    private(set) var problem: String?
+    package private(set) var problem: String?
 
-    init(loop: ControlEnvironment) { self.loop = loop }
+    package init(loop: ControlEnvironment) { self.loop = loop }
 
-    func hasPassed(_ partition: Partition) -> Bool {
+    package func hasPassed(_ partition: Partition) -> Bool {
         !applies(to: partition) || findings[partition.key] == .intact
     }
 
@@ -69,8 +69,7 @@ final class SegmentFileCheck {
     }
 
     /// - Parameter partitions: all whose topic has `remote.storage.download`.
-    @_optimize(none)
-    func check(_ partitions: [Partition]) {
+    package func check(_ partitions: [Partition]) {
         let keys = Set(partitions.map(\.key))
         (findings, problem) = (findings.filter { keys.contains($0.key) }, nil)
         scans = scans.filter { keys.contains($0.key) }

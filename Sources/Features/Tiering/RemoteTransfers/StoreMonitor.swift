@@ -1,15 +1,15 @@
 import BrokerRuntime
 import Metadata
-import Ports
+package import Ports
 import RemoteLog
 import RemoteReads
-import Replicas
+package import Replicas
 import Vocabulary
 
 /// Checks that `remote.storage.url` leads to the store with the cluster's marker. A mistyped URL, a lost mount
 /// or an emptied bucket would accept uploads too, and the local copies would then be deleted.
-final class StoreMonitor {
-    typealias Completion = (ObjectError?) -> Void
+package final class StoreMonitor {
+    package typealias Completion = (ObjectError?) -> Void
 
     private let loop: ControlEnvironment
     private let controller: ControllerClient
@@ -24,17 +24,17 @@ final class StoreMonitor {
     private var isChecking: Bool = false
     private var errorLine: RepeatedLine = RepeatedLine()
 
-    init(loop: ControlEnvironment, controller: ControllerClient, seed: UInt64) {
+    package init(loop: ControlEnvironment, controller: ControllerClient, seed: UInt64) {
         (self.loop, self.controller, random) = (loop, controller, SeededGenerator(seed: seed))
     }
 
     private var marker: UInt64? { loop.image.remote.schedule.marker }
     private var layout: BucketLayout { BucketLayout(loop.image.history?.id ?? .zero) }
 
-    var isVerified: Bool { marker != nil && verifiedMarker == marker }
+    package var isVerified: Bool { marker != nil && verifiedMarker == marker }
 
     /// At the start, after any request has failed, and rarely otherwise.
-    func checkIfDue() {
+    package func checkIfDue() {
         let failures = loop.remote.storage.counters.failedRequests
         let isRecent =
             lastCheck.map {
@@ -48,8 +48,7 @@ final class StoreMonitor {
     }
 
     /// Call before a write. Sends no request if the marker was there at the last check.
-    @_optimize(none)
-    func prepare(_ completion: @escaping Completion) {
+    package func prepare(_ completion: @escaping Completion) {
         if isVerified { return completion(nil) }
         waiting.append(completion)
         guard waiting.count == 1 else { return }
@@ -66,7 +65,7 @@ final class StoreMonitor {
     }
 
     /// Call after a write. Concurrent calls share a request, which begins after all of them.
-    func verify(_ completion: @escaping Completion) {
+    package func verify(_ completion: @escaping Completion) {
         guard verifications == nil else { return verifications?.append(completion) ?? () }
         verifyAll([completion])
     }
@@ -79,7 +78,6 @@ final class StoreMonitor {
         }
     }
 
-    @_optimize(none)
     private func readMarker(_ completion: @escaping Completion) {
         guard let marker else { return completion(ObjectError(.unavailable, "the store has no marker yet")) }
         let key = layout.marker(marker)

@@ -1,17 +1,17 @@
 import BrokerRuntime
 import CommitLog
-import Metadata
-import Partitions
+package import Metadata
+package import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
-import Replicas
-import Vocabulary
+package import Replicas
+package import Vocabulary
 
 /// Decides when the partitions that this broker leads upload, and records their manifests.
-final class LogUploader {
+package final class LogUploader {
     /// Receives the remote log that ends at the offset, or why there will be none soon.
-    typealias CutCompletion = (Result<RemoteLogState, MetadataError>) -> Void
+    package typealias CutCompletion = (Result<RemoteLogState, MetadataError>) -> Void
 
     private final class Entry {
         let partition: Partition
@@ -52,7 +52,7 @@ final class LogUploader {
     private var running: (count: Int, backlogs: Int) = (0, 0)
     private var failureLine: RepeatedLine = RepeatedLine()
 
-    init(
+    package init(
         loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, store: StoreMonitor,
         seed: UInt64
     ) {
@@ -62,7 +62,7 @@ final class LogUploader {
         )
     }
 
-    func check(_ partition: Partition, dueEnd: Offset = 0) {
+    package func check(_ partition: Partition, dueEnd: Offset = 0) {
         guard let entry = entry(for: partition) else { return }
         entry.dueEnd = max(entry.dueEnd, dueEnd)
         if partition.tier.lagBytes == 0 {
@@ -79,7 +79,7 @@ final class LogUploader {
         advance(entry)
     }
 
-    func forgetFormerPartitions() {
+    package func forgetFormerPartitions() {
         for key in entries.filter({ !isCurrent($1) }).keys.sorted() { remove(key) }
     }
 
@@ -87,14 +87,14 @@ final class LogUploader {
 
     /// Takes the partition's high watermark as its offset. Later compaction could remove the values at that offset.
     /// - Returns: nil if the partition does not upload. `completion` is not called then.
-    func cut(_ partition: Partition, completion: @escaping CutCompletion) -> Offset? {
+    package func cut(_ partition: Partition, completion: @escaping CutCompletion) -> Offset? {
         guard let entry = entry(for: partition), uploads(partition) else { return nil }
         partition.tier.holdCompaction(true)
         entry.cut = (partition.highWatermark, completion)
         return entry.cut?.end
     }
 
-    func uploadCuts() {
+    package func uploadCuts() {
         for key in entries.keys.sorted() {
             guard let entry = entries[key], let cut = entry.cut else { continue }
             (entry.dueEnd, entry.dirtySince) = (max(entry.dueEnd, cut.end), nil)
@@ -102,7 +102,7 @@ final class LogUploader {
         }
     }
 
-    func cancelCuts() {
+    package func cancelCuts() {
         for entry in entries.values where entry.cut.take() != nil {
             // A long upload is not started again.
             if entry.isBusy { entry.wasOvertaken = true }
@@ -290,7 +290,6 @@ final class LogUploader {
         }
     }
 
-    @_optimize(none)
     private func finish(_ entry: Entry, of order: UploadSource.Order, _ error: RemoteError?) {
         running = (running.count - 1, running.backlogs - (order.isBacklog ? 1 : 0))
         defer { startUploads() }
