@@ -30,7 +30,8 @@ def closure(targets, name):
 
 def test_the_library_needs_no_broker_dependency_and_reaches_the_system_through_one_module(targets):
     modules = closure(targets, "Needletail")
-    assert "ClientSessions" in modules and not modules & {"CRegex", "CJansson", "CLinux"}
+    assert "NeedletailClientSessions" in modules
+    assert not modules & {"NeedletailCRegex", "NeedletailCJansson", "NeedletailCLinux"}
     files = [path for name in modules & targets.keys() for path in (ROOT / targets[name]["path"]).rglob("*.swift")]
     assert [path.name for path in files if re.search(r"import Glibc\b", path.read_text())] == ["SystemCalls.swift"]
 

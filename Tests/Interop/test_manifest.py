@@ -40,7 +40,12 @@ def test_canaries_follow_the_value(manifest, value, expected):
 @pytest.mark.parametrize("variable", ["MODULES", "ROOMS"])
 def test_one_module_can_be_selected(manifest, variable):
     targets = {target["name"] for target in manifest(**{variable: "Consensus"})["targets"]}
-    assert targets == {"Consensus", "ConsensusTests", "Vocabulary", "VocabularyTests"}
+    assert targets == {"NeedletailConsensus", "ConsensusTests", "NeedletailVocabulary", "VocabularyTests"}
+
+
+def test_no_target_can_clash_with_an_application(manifest):
+    libraries = [target["name"] for target in manifest()["targets"] if target["type"] in ("regular", "system")]
+    assert len(libraries) > 50 and [name for name in libraries if not name.startswith("Needletail")] == []
 
 
 def test_an_unknown_module_is_named(manifest):

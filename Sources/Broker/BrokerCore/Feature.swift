@@ -25,7 +25,8 @@ package protocol Feature: Sendable {
     func problems(on loop: LoopEnvironment) -> [StatusProblem]
 }
 
-package typealias StatusProblem = (code: String, message: String)
+/// `cluster status` shows equal messages of several brokers once.
+package typealias StatusProblem = (code: String, message: String, remedy: String)
 
 extension Feature {
     package static var properties: [ConfigDefinition] { [] }

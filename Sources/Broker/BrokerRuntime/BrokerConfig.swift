@@ -37,8 +37,6 @@ package struct BrokerConfig: Sendable, SettingSource {
     package var fetchMaxBytes: Int
     package var fetchSessionSlots: Int
     package var autoCreateTopics: Bool
-    /// `schema.registry.listener` is set.
-    package var servesSchemas = false
     /// `KAFKA_CREATE_TOPICS`.
     package var initialTopics: [NewTopic] = []
     package var requestPartitionsMax: Int

@@ -24,7 +24,7 @@ package final class WorkClient: Sendable {
 package enum WorkPlace: Sendable {
     case shared
     /// Parsing and validation, whose cost users choose.
-    case schemas
+    case validation
     /// Background work and reads.
     case maintenance(BrokerDisk)
     /// What commits wait for.
@@ -40,7 +40,7 @@ package enum WorkPlace: Sendable {
 
     package var disk: BrokerDisk? {
         switch self {
-        case .shared, .schemas: nil
+        case .shared, .validation: nil
         case .maintenance(let disk), .appends(let disk): disk
         }
     }

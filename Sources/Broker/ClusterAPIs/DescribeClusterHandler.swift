@@ -51,10 +51,10 @@ package final class DescribeClusterHandler: APIHandler {
         if request.includeStatistics {
             response.statistics = .init(for: request, of: loop)
             response.unresolvedTails = .init(on: loop.broker.disks)
-            response.tieringProblems = (isController ? [] : features.all).flatMap { $0.problems(on: loop) }
+            response.featureProblems = (isController ? [] : features.all).flatMap { $0.problems(on: loop) }
                 .map {
-                    var problem = DescribeClusterResponse.TieringProblem()
-                    (problem.code, problem.message) = $0
+                    var problem = DescribeClusterResponse.FeatureProblem()
+                    (problem.code, problem.message, problem.remedy) = $0
                     return problem
                 }
             let config = loop.broker.config

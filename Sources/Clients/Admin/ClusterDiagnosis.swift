@@ -22,7 +22,7 @@ package struct ClusterDiagnosis {
         /// Directories whose free space is below or near their broker's `log.dir.min.free.bytes`.
         package var fullDirectories: [Int32: [String]] = [:]
         package var unresolvedTails: [Int32: DescribeClusterResponse.UnresolvedTails] = [:]
-        package var tieringProblems: [Int32: [DescribeClusterResponse.TieringProblem]] = [:]
+        package var featureProblems: [Int32: [DescribeClusterResponse.FeatureProblem]] = [:]
         package var ignoredConfigs: [Int32: [DescribeClusterResponse.IgnoredConfig]] = [:]
         /// Nil when no quorum leader responded.
         package var quorum: DescribeQuorumResponse.PartitionData?
@@ -85,7 +85,14 @@ package struct ClusterDiagnosis {
         checkPartitions(partitions)
         checkSoleReplicas(partitions)
         problems += TruncationFinding.findings(of: facts.unresolvedTails)
-        problems += TieringFinding.findings(of: facts.tieringProblems)
+        var messages: Set<String> = []
+        for problem in facts.featureProblems.sorted(by: { $0.key < $1.key }).flatMap(\.value)
+        where messages.insert(problem.message).inserted {
+            // Older brokers send no remedy.
+            let remedy =
+                problem.remedy.isEmpty ? "See the broker's log, and remove the cause." : problem.remedy
+            problems.append(Finding(code: problem.code, message: problem.message, remedy: remedy))
+        }
         checkInternalTopics()
         notes += IgnoredConfigFinding.findings(of: facts.ignoredConfigs)
         if facts.isQuorumOnly {

@@ -38,7 +38,7 @@ package struct StatusSurvey {
         (facts.running, facts.faults) = (
             Set(health.keys), health.keys.sorted().flatMap { health[$0]!.faults }
         )
-        facts.tieringProblems = health.mapValues(\.tieringProblems)
+        facts.featureProblems = health.mapValues(\.featureProblems)
         facts.ignoredConfigs = health.mapValues(\.ignoredConfigs)
         facts.unresolvedTails = health.mapValues(\.unresolvedTails)
         if !facts.isQuorumOnly { try readBrokers(versions) }

@@ -31,7 +31,8 @@ package struct BrokerStart: Sendable {
     ///   - seed: of this start only; chance for all else.
     /// - Throws: when `DirectoryCheck` refuses a directory, or the first cannot be used.
     package init(
-        config: BrokerConfig, disks: [any Disk], journals: [any Disk] = [], random: inout some RandomNumberGenerator, seed: UInt64
+        config: BrokerConfig, disks: [any Disk], journals: [any Disk] = [], random: inout some RandomNumberGenerator, seed: UInt64,
+        features types: [any Feature.Type] = Features.types
     ) throws(StartError) {
         var chance = SeededGenerator(seed: seed)
         let clusterID = try DirectoryCheck.run(config: config, disks: disks, journals: journals) ?? UUID128(using: &random).description
@@ -49,7 +50,7 @@ package struct BrokerStart: Sendable {
         self.seed = chance.next()
         broker = Broker(
             config: config, clusterID: clusterID, disks: opened.map(\.disk), topology: Topology(image: ClusterImage()))
-        features = Features(broker)
+        features = Features(types, broker: broker)
     }
 
     /// The same with all chance from one seed: for runs that are to be had again.

@@ -12,8 +12,11 @@ import Znodes
 
 extension ConfigCatalogues {
     /// The properties of the core and of every feature.
-    package static let all: ConfigCatalogues = ConfigCatalogues(
-        features: Features.types.map { $0.properties }, rules: Features.types.compactMap { $0.configRules })
+    package static let all: ConfigCatalogues = ConfigCatalogues(Features.types)
+
+    init(_ types: [any Feature.Type]) {
+        self.init(features: types.map { $0.properties }, rules: types.compactMap { $0.configRules })
+    }
 }
 
 /// For the server's start and the tools, which have no `BrokerConfig`.

@@ -64,7 +64,6 @@ package final class Node: Sendable {
 
         var config = settings.broker
         config.endpoints = Self.endpoints(settings.advertised, open.clients)
-        config.servesSchemas = open.registry != nil
         config.controllerListeners = open.controllers.map(\.name)
         config.authenticatesAllClients = settings.listeners.allSatisfy(settings.authenticatesClients)
         let controller = config.quorum.endpoint.map { Listener(name: $0.listener, host: $0.host, port: UInt16(clamping: $0.port)) }

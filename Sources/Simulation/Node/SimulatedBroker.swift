@@ -111,7 +111,7 @@ enum SimulatedBroker {
             config.properties["group.consumer.session.timeout.ms"] = "\(GroupLedger.sessionMs)"
             config.properties["group.consumer.heartbeat.interval.ms"] = "500"
         }
-        config.servesSchemas = options.usesSchemas
+        if options.usesSchemas { config.properties["schema.registry.listener"] = "localhost:8081" }
         if options.usesSchemas { config.properties.merge(SchemaWorkload.brokerProperties) { known, _ in known } }
         config.properties.merge(options.workload.shares.brokerProperties(for: options.workload.topics.specs)) { _, given in given }
         config.properties.merge(options.workload.topics.brokerProperties) { _, given in given }

@@ -36,7 +36,7 @@ final class ProduceWork: Work, @unchecked Sendable {
 
     /// A batch may name a schema that this broker has not seen yet. The request is then validated again.
     func run(for request: InPlaceRequest, on loop: LoopEnvironment, completion: @escaping () -> Void) {
-        let place: WorkPlace = batches.contains { $0.rules.schemas != nil } ? .schemas : .shared
+        let place: WorkPlace = batches.contains { $0.rules.schemas != nil } ? .validation : .shared
         loop.work.run(self, in: place, for: request.connection) { [self, unowned loop] in
             let isRetried = schemas.retryIfStale(on: loop) { [self] validator in
                 (schemas, next, rebuiltBytes) = (validator, 0, 0)

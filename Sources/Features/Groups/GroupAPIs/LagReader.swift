@@ -213,13 +213,13 @@ private final class LocalTimeReads: Work, @unchecked Sendable {
     }
 }
 
-/// The batch's first timestamp is at most a few milliseconds before that of a record in it.
 /// Finds the timestamps of records that are no longer in the local log.
 package protocol OlderRecordTimes {
     /// Nil until it is known. It does not wait.
     func time(of record: LagReader.Record, in partition: Partition, _ local: LogReader) -> Timestamp?
 }
 
+/// The batch's first timestamp is at most a few milliseconds before that of a record in it.
 package func firstTime(in batches: [UInt8]) -> Timestamp? {
     guard let header = try? BatchHeader(batches.span.bytes, at: 0) else { return nil }
     let hasBaseTimestamp = header.timestampType == .createTime && !header.hasDeleteHorizon

@@ -72,7 +72,14 @@ package struct SchemasFeature: Feature {
 
     package func problems(on loop: LoopEnvironment) -> [StatusProblem] {
         shared.metrics.current.unenforced.sorted { $0.key < $1.key }.prefix(20).map { topic, part in
-            ("unenforced_schema", "Topic \(topic) validates payloads, but cannot check \(part).")
+            (
+                "unenforced_schema", "Topic \(topic) validates payloads, but cannot check \(part).",
+                "Records are accepted whatever they have there. Register a corrected version and delete this one, or set the topic's validation to id."
+            )
         }
     }
+}
+
+extension BrokerConfig {
+    var servesSchemas: Bool { !isControllerOnly && !self[SchemaProperties.registryListener].isEmpty }
 }

@@ -56,7 +56,7 @@ final class RegistryWork: Work, @unchecked Sendable {
         _ call: RegistryCall, on loop: LoopEnvironment, completion: @escaping (RegistryOutcome) -> Void
     ) {
         let work = RegistryWork(call)
-        loop.work.run(work, in: .schemas) { work.outcome.map(completion) }
+        loop.work.run(work, in: .validation) { work.outcome.map(completion) }
     }
 
     func step() -> Bool {

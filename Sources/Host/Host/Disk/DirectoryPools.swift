@@ -42,7 +42,7 @@ struct DirectoryPools: Sendable {
     func run(_ request: WorkRequest) {
         switch request.place {
         case .shared: shared.maintenance.submit(request)
-        case .schemas: schemas.submit(request)
+        case .validation: schemas.submit(request)
         case .maintenance(let disk): self[disk.disk].maintenance.submit(request)
         case .appends(let disk): self[disk.disk].appends.submit(request)
         }

@@ -19,7 +19,7 @@ struct ClusterReport {
     private let described: DescribeClusterResponse
     private let statistics: [BrokerID: DescribeClusterResponse.Statistics]
     private let faults: [DescribeClusterResponse.Fault]
-    private let tieringProblems: [BrokerID: [DescribeClusterResponse.TieringProblem]]
+    private let featureProblems: [BrokerID: [DescribeClusterResponse.FeatureProblem]]
     private let unresolvedTails: [BrokerID: DescribeClusterResponse.UnresolvedTails]
     private let directories: [BrokerID: DescribeLogDirsResponse]
     private let quorum: DescribeQuorumResponse.PartitionData?
@@ -36,7 +36,7 @@ struct ClusterReport {
             $0.value.errorCode == 0
         }
         statistics = responses.mapValues(\.statistics)
-        tieringProblems = responses.mapValues(\.tieringProblems)
+        featureProblems = responses.mapValues(\.featureProblems)
         unresolvedTails = responses.mapValues(\.unresolvedTails)
         faults = described.faults + responses.keys.sorted().flatMap { responses[$0]!.faults }
         directories = try pendingDirectories.reduce(into: [:]) { $0[$1.0] = try $1.1.responseInTime() }
@@ -87,7 +87,7 @@ struct ClusterReport {
             facts.fullDirectories[broker.id.value] = statistics[broker.id].map {
                 $0.fullDirectories + $0.lowDirectories
             }
-            facts.tieringProblems[broker.id.value] = tieringProblems[broker.id]
+            facts.featureProblems[broker.id.value] = featureProblems[broker.id]
             facts.unresolvedTails[broker.id.value] = unresolvedTails[broker.id]
             let supported = broker.features.first { $0.name == "metadata.version" }?.max ?? 1
             facts.supportedMetadataVersion = max(facts.supportedMetadataVersion, supported)

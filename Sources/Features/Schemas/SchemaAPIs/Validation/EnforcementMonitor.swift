@@ -24,7 +24,7 @@ final class EnforcementMonitor {
         else { return }
         let survey = Survey(image, snapshot, shared.cache, after: last)
         isRunning = true
-        loop.work.run(survey, in: .schemas) { [unowned self] in
+        loop.work.run(survey, in: .validation) { [unowned self] in
             for (topic, part) in survey.findings.sorted(by: { $0.key < $1.key })
             where last?.findings[topic] != part {
                 loop.turn.log(

@@ -20,6 +20,8 @@ final class BrokerHarness {
     let disks: [SimulatedDisk]
     private let journals: [SimulatedDisk]
     private(set) var broker: Broker
+    private(set) var features: Features
+    private let types: [any Feature.Type]
     private(set) var quorum: QuorumLoop
     private(set) var control: ControlLoop
     private(set) var loop: DataLoop
@@ -42,16 +44,17 @@ final class BrokerHarness {
     private var seed: UInt64 = 42
 
     init(
-        disks: [SimulatedDisk] = [SimulatedDisk()], journals: [SimulatedDisk] = [], _ change: (inout BrokerConfig) -> Void = { _ in }
+        disks: [SimulatedDisk] = [SimulatedDisk()], journals: [SimulatedDisk] = [], adding added: [any Feature.Type] = [],
+        _ change: (inout BrokerConfig) -> Void = { _ in }
     ) throws {
         (self.disks, self.journals) = (disks, journals)
-        var config = BrokerConfig(.all)
+        types = Features.types + added
+        var config = BrokerConfig(added.isEmpty ? .all : ConfigCatalogues(types))
         config.journalBytesMax = 1 << 20
         config.endpoints = [.init(listener: "PLAINTEXT", host: "broker.example", port: 9092)]
         change(&config)
         self.config = config
-        let features: Features
-        (broker, features, quorum, control) = try Self.start(config, disks, journals, now, seed)
+        (broker, features, quorum, control) = try Self.start(types, config, disks, journals, now, seed)
         loop = DataLoop(id: LoopID(0), features: features, now: now, seed: 1)
         peer = LoopHarness.Peer(
             loop: loop, connection: loop.open(listener: "PLAINTEXT", peer: "10.0.0.1", now: now))
@@ -65,10 +68,10 @@ final class BrokerHarness {
     }
 
     private static func start(
-        _ config: BrokerConfig, _ disks: [SimulatedDisk], _ journals: [SimulatedDisk], _ now: Moment, _ seed: UInt64
+        _ types: [any Feature.Type], _ config: BrokerConfig, _ disks: [SimulatedDisk], _ journals: [SimulatedDisk], _ now: Moment, _ seed: UInt64
     ) throws -> (Broker, Features, QuorumLoop, ControlLoop) {
         var random = SeededGenerator(seed: seed)
-        let start = try BrokerStart(config: config, disks: disks, journals: journals, random: &random, seed: random.next())
+        let start = try BrokerStart(config: config, disks: disks, journals: journals, random: &random, seed: random.next(), features: types)
         let quorum = try start.quorumLoop(now: now)
         let control = start.controlLoop(now: now) { count, body in
             for index in (0..<count).reversed() { body(index) }
@@ -89,8 +92,7 @@ final class BrokerHarness {
         lines = []
         heldSyncs = []
         heldWork = []
-        let features: Features
-        (broker, features, quorum, control) = try Self.start(config, disks, journals, now, seed)
+        (broker, features, quorum, control) = try Self.start(types, config, disks, journals, now, seed)
         loop = DataLoop(id: LoopID(0), features: features, now: now, seed: 1)
         peer = LoopHarness.Peer(
             loop: loop, connection: loop.open(listener: "PLAINTEXT", peer: "10.0.0.1", now: now))
