@@ -111,7 +111,7 @@ package struct DescribeClusterResponse: ResponseMessage {
     package var statistics: Statistics = Statistics()
     package var faults: [Fault] = []
     package var unresolvedTails: UnresolvedTails = UnresolvedTails()
-    package var tieringProblems: [TieringProblem] = []
+    package var featureProblems: [FeatureProblem] = []
     package var ignoredConfigs: [IgnoredConfig] = []
 
     package init() {}
@@ -138,7 +138,7 @@ package struct DescribeClusterResponse: ResponseMessage {
             case 9002:
                 self.unresolvedTails = try UnresolvedTails(frame, &at, version: version)
             case 9003:
-                self.tieringProblems = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeClusterResponse.tieringProblems")
+                self.featureProblems = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeClusterResponse.featureProblems")
             case 9004:
                 self.ignoredConfigs = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeClusterResponse.ignoredConfigs")
             default:
@@ -167,8 +167,8 @@ package struct DescribeClusterResponse: ResponseMessage {
         if self.unresolvedTails != UnresolvedTails() {
             size += taggedFieldSize(9002, byteCount: self.unresolvedTails.size(version: version))
         }
-        if !self.tieringProblems.isEmpty {
-            size += taggedFieldSize(9003, byteCount: arraySize(self.tieringProblems, version: version, flexible: true))
+        if !self.featureProblems.isEmpty {
+            size += taggedFieldSize(9003, byteCount: arraySize(self.featureProblems, version: version, flexible: true))
         }
         if !self.ignoredConfigs.isEmpty {
             size += taggedFieldSize(9004, byteCount: arraySize(self.ignoredConfigs, version: version, flexible: true))
@@ -192,7 +192,7 @@ package struct DescribeClusterResponse: ResponseMessage {
         if self.statistics != Statistics() { tags += 1 }
         if !self.faults.isEmpty { tags += 1 }
         if self.unresolvedTails != UnresolvedTails() { tags += 1 }
-        if !self.tieringProblems.isEmpty { tags += 1 }
+        if !self.featureProblems.isEmpty { tags += 1 }
         if !self.ignoredConfigs.isEmpty { tags += 1 }
         writeUVarint(tags, out, &at)
         if self.statistics != Statistics() {
@@ -207,9 +207,9 @@ package struct DescribeClusterResponse: ResponseMessage {
             writeTag(9002, byteCount: self.unresolvedTails.size(version: version), out, &at)
             self.unresolvedTails.write(out, &at, version: version)
         }
-        if !self.tieringProblems.isEmpty {
-            writeTag(9003, byteCount: arraySize(self.tieringProblems, version: version, flexible: true), out, &at)
-            writeArray(self.tieringProblems, out, &at, version: version, flexible: true)
+        if !self.featureProblems.isEmpty {
+            writeTag(9003, byteCount: arraySize(self.featureProblems, version: version, flexible: true), out, &at)
+            writeArray(self.featureProblems, out, &at, version: version, flexible: true)
         }
         if !self.ignoredConfigs.isEmpty {
             writeTag(9004, byteCount: arraySize(self.ignoredConfigs, version: version, flexible: true), out, &at)
@@ -345,6 +345,54 @@ package struct DescribeClusterResponse: ResponseMessage {
         }
     }
 
+    package struct FeatureProblem: Message {
+        package var code: String = ""
+        package var message: String = ""
+        package var remedy: String = ""
+
+        package init() {}
+
+        @_optimize(none)
+        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
+            self.code = try readString(frame, &at, flexible: true, "DescribeClusterResponse.featureProblems.code")
+            self.message = try readString(frame, &at, flexible: true, "DescribeClusterResponse.featureProblems.message")
+            var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeClusterResponse.featureProblems")
+            while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeClusterResponse.featureProblems") {
+                switch tag.number {
+                case 0:
+                    self.remedy = try readString(frame, &at, flexible: true, "DescribeClusterResponse.featureProblems.remedy")
+                default:
+                    at = tag.end
+                }
+                try checkEnd(of: tag, at, "DescribeClusterResponse.featureProblems")
+            }
+        }
+
+        @_optimize(none)
+        package func size(version: Int16) -> Int {
+            var size: Int = 1
+            size += stringSize(self.code, flexible: true)
+            size += stringSize(self.message, flexible: true)
+            if !self.remedy.isEmpty {
+                size += taggedFieldSize(0, byteCount: stringSize(self.remedy, flexible: true))
+            }
+            return size
+        }
+
+        @_optimize(none)
+        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
+            writeString(self.code, out, &at, flexible: true)
+            writeString(self.message, out, &at, flexible: true)
+            var tags: UInt32 = 0
+            if !self.remedy.isEmpty { tags += 1 }
+            writeUVarint(tags, out, &at)
+            if !self.remedy.isEmpty {
+                writeTag(0, byteCount: stringSize(self.remedy, flexible: true), out, &at)
+                writeString(self.remedy, out, &at, flexible: true)
+            }
+        }
+    }
+
     package struct IgnoredConfig: Message {
         package var scope: String = ""
         package var name: String = ""
@@ -416,35 +464,6 @@ package struct DescribeClusterResponse: ResponseMessage {
             writeStrings(self.fullDirectories, out, &at, flexible: true)
             writeArray(self.traffic, out, &at, version: version, flexible: true)
             writeArray(self.clients, out, &at, version: version, flexible: true)
-            writeUVarint(0, out, &at)
-        }
-    }
-
-    package struct TieringProblem: Message {
-        package var code: String = ""
-        package var message: String = ""
-
-        package init() {}
-
-        @_optimize(none)
-        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.code = try readString(frame, &at, flexible: true, "DescribeClusterResponse.tieringProblems.code")
-            self.message = try readString(frame, &at, flexible: true, "DescribeClusterResponse.tieringProblems.message")
-            try skipTags(frame, &at, "DescribeClusterResponse.tieringProblems")
-        }
-
-        @_optimize(none)
-        package func size(version: Int16) -> Int {
-            var size: Int = 1
-            size += stringSize(self.code, flexible: true)
-            size += stringSize(self.message, flexible: true)
-            return size
-        }
-
-        @_optimize(none)
-        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
-            writeString(self.code, out, &at, flexible: true)
-            writeString(self.message, out, &at, flexible: true)
             writeUVarint(0, out, &at)
         }
     }
