@@ -6,8 +6,6 @@ package final class ModelTransaction {
     /// Nil while the outcome is unknown.
     private(set) var isCommitted: Bool?
 
-    package init() {}
-
     var mayBeCommitted: Bool { isCommitted ?? isCommitRequested }
 
     package func requestCommit() { isCommitRequested = true }

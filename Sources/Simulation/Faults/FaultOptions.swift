@@ -63,8 +63,6 @@ package struct FaultOptions: Sendable {
     /// The brokers whose disks may rot: so few that a majority keeps good copies, in the whole run.
     package var rotting: [Int] = []
 
-    package init() {}
-
     package static var names: [String] { Kind.allCases.map(\.rawValue) + OperatorFault.allCases.map(\.rawValue) }
 
     /// Selects faults by a comma-separated list of names, or `none`. Returns false if a name is unknown.

@@ -6,12 +6,6 @@ package struct BrokerViews {
         package let id: TopicID
         package let name: String
         package let partitions: Int32
-
-        package init(id: TopicID, name: String, partitions: Int32) {
-            self.id = id
-            self.name = name
-            self.partitions = partitions
-        }
     }
     private struct Key: Hashable {
         let broker: Int
@@ -27,8 +21,6 @@ package struct BrokerViews {
     private var shown: [Key: Shown] = [:]
     private var ids: [Int: [TopicID]] = [:]
     private var names: [TopicID: String] = [:]
-
-    package init() {}
 
     /// A topic was made: its id is nobody else's.
     /// - Returns: what is wrong, in words.

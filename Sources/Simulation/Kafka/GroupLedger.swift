@@ -17,8 +17,6 @@ package struct GroupLedger {
     private var readUpTo: [Int32: Int64] = [:]
     private(set) var committed: [Int32: Int64] = [:]
 
-    package init() {}
-
     /// - Returns: what is wrong, in words.
     mutating func given(_ partitions: some Sequence<Int32>, to member: String, askedAt: Instant, now: Instant) -> String? {
         for partition in partitions {

@@ -38,7 +38,10 @@ extension KafkaClient {
 
     func produce() {
         if options.isIdempotent { return produceIdempotently() }
-        guard let target = anyPartition() else { return }
+        if let target = anyPartition() { produce(to: target) }
+    }
+
+    func produce(to target: Target) {
         let (records, bytes) = newBatch(for: target.place)
         send(bytes, to: target) { answer in
             guard answer.errorCode == 0 else { return self.refused(answer.errorCode, target.place) }
@@ -119,18 +122,9 @@ extension KafkaClient {
         _ place: TopicIDPartition, from start: Int64, at leader: HostID,
         _ then: @escaping (Int64?) -> Void
     ) {
-        var partition = FetchRequest.FetchPartition()
-        partition.partition = place.partition
-        partition.fetchOffset = start
-        partition.partitionMaxBytes =
-            audits.isEmpty ? [500, 1 << 20].randomElement(using: &world.workload)! : 1 << 20
-        var topic = FetchRequest.FetchTopic()
-        topic.topicId = place.topic
-        topic.partitions = [partition]
-        var request = FetchRequest()
-        request.maxWaitMs = Int32.random(in: 0...300, using: &world.workload)
-        request.minBytes = 1
-        request.topics = [topic]
+        let maxBytes: Int32 = audits.isEmpty ? [500, 1 << 20].randomElement(using: &world.workload)! : 1 << 20
+        let request = FetchRequest(
+            place, from: start, maxBytes: maxBytes, maxWaitMs: Int32.random(in: 0...300, using: &world.workload))
         let known = workload.ledger(of: place).end
         // This client sends no leader epoch (KIP-320), so a former leader answers from its own log.
         let mayBeStale = workload.mayReachFormerLeader?(place, leader) ?? false

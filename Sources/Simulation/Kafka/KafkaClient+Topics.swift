@@ -1,3 +1,4 @@
+import Admin
 import Messages
 import Vocabulary
 import Wire
@@ -31,24 +32,18 @@ extension KafkaClient {
 
     // MARK: - Changes
 
+    func creation(of name: String, partitions: Int32, retention: Int64? = nil) -> CreateTopicsRequest {
+        AdminRequests.createTopics(
+            [name], partitions: partitions, replicationFactor: Int16(min(options.replicas, servers.count)),
+            configs: retention.map { [(Self.retention, String($0))] } ?? [], validateOnly: false, timeoutMs: 5000)
+    }
+
     private func createTopic() {
-        var topic = CreateTopicsRequest.CreatableTopic()
-        topic.name = anyName()
-        topic.numPartitions = Int32.random(in: 1...3, using: &world.workload)
-        topic.replicationFactor = Int16(min(options.replicas, servers.count))
-        var retention: Int64?
-        if options.altersConfigs, world.workload.once(in: 2) {
-            retention = anyRetention()
-            var config = CreateTopicsRequest.CreatableTopicConfig()
-            config.name = Self.retention
-            config.value = String(retention!)
-            topic.configs = [config]
-        }
-        var request = CreateTopicsRequest()
-        request.topics = [topic]
-        request.timeoutMs = 5000
-        let name = topic.name
-        change(name, .create(partitions: topic.numPartitions, retention: retention), request, version: 7) {
+        let name = anyName()
+        let partitions = Int32.random(in: 1...3, using: &world.workload)
+        let retention = options.altersConfigs && world.workload.once(in: 2) ? anyRetention() : nil
+        let request = creation(of: name, partitions: partitions, retention: retention)
+        change(name, .create(partitions: partitions, retention: retention), request, version: 7) {
             reply in
             guard let result = reply.topics.first else { return nil }
             if result.errorCode == 0 {
@@ -82,14 +77,10 @@ extension KafkaClient {
     }
 
     private func addPartitions() {
-        var topic = CreatePartitionsRequest.CreatePartitionsTopic()
-        topic.name = anyName()
-        topic.count = Int32.random(in: 1...5, using: &world.workload)
-        topic.assignments = nil
-        var request = CreatePartitionsRequest()
-        request.topics = [topic]
-        request.timeoutMs = 5000
-        change(topic.name, .addPartitions(total: topic.count), request, version: 3) {
+        let name = anyName()
+        let count = Int32.random(in: 1...5, using: &world.workload)
+        let request = AdminRequests.createPartitions(name, count: count, timeoutMs: 5000)
+        change(name, .addPartitions(total: count), request, version: 3) {
             $0.results.first.flatMap { Self.outcome($0.errorCode) }
         }
     }
@@ -117,33 +108,22 @@ extension KafkaClient {
             !workload.pinnedTopics.contains(name),
             !topic.leaders.isEmpty
         else { return askMetadata(at: home) }
-        var partition = AlterPartitionReassignmentsRequest.ReassignablePartition()
-        partition.partitionIndex = Int32.random(in: 0..<Int32(topic.leaders.count), using: &world.workload)
+        let index = Int32.random(in: 0..<Int32(topic.leaders.count), using: &world.workload)
         let brokers = servers.map { Int32($0.number) }.shuffled(using: &world.workload).prefix(options.replicas)
-        partition.replicas = world.workload.once(in: 5) ? nil : Array(brokers)
-        var change = AlterPartitionReassignmentsRequest.ReassignableTopic()
-        change.name = name
-        change.partitions = [partition]
-        var request = AlterPartitionReassignmentsRequest()
+        let replicas = world.workload.once(in: 5) ? nil : Array(brokers)
+        var request = AdminRequests.reassign([(name, index, replicas)])
         request.timeoutMs = 5000
-        request.topics = [change]
-        world.note(place, "moves", text: "\(name)-\(partition.partitionIndex) to \(partition.replicas ?? [])")
+        world.note(place, "moves", text: "\(name)-\(index) to \(replicas ?? [])")
         ask(request, version: 0, at: home) { _ in }
     }
 
     private func setRetention() {
         let retention: Int64? = world.workload.once(in: 4) ? nil : anyRetention()
-        var config = IncrementalAlterConfigsRequest.AlterableConfig()
-        config.name = Self.retention
-        config.configOperation = retention == nil ? 1 : 0  // Delete, set.
-        config.value = retention.map { String($0) }
-        var resource = IncrementalAlterConfigsRequest.AlterConfigsResource()
-        resource.resourceType = 2  // A topic.
-        resource.resourceName = anyName()
-        resource.configs = [config]
-        var request = IncrementalAlterConfigsRequest()
-        request.resources = [resource]
-        change(resource.resourceName, .setRetention(retention), request, version: 1) {
+        let name = anyName()
+        let request = AdminRequests.alterTopicConfigs(
+            name, set: retention.map { [(Self.retention, String($0))] } ?? [],
+            delete: retention == nil ? [Self.retention] : [])
+        change(name, .setRetention(retention), request, version: 1) {
             $0.responses.first.flatMap { Self.outcome($0.errorCode) }
         }
     }

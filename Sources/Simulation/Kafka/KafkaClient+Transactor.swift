@@ -47,7 +47,7 @@ extension KafkaClient {
         if isSteady, number.isMultiple(of: 2) { return }
         guard world.now >= transactor!.restsUntil else { return }
         if !isSteady, world.workload.once(in: 150) { startAnew(restMs: 0) }
-        guard let topic = workload.topics[Self.ledger] else { return makeLedger() }
+        guard let topic = workload.topics[Self.ledger] else { return makeTopic(Self.ledger, partitions: Self.ledgerPartitions) }
         if world.workload.once(in: 6) { return readCommitted(topic) }
         guard let coordinator = transactor!.transactionCoordinator else { return findTransactionCoordinator(type: 1, transactionalID) { $0.transactionCoordinator = $1 } }
         guard isConnected(to: coordinator) else {
@@ -73,17 +73,6 @@ extension KafkaClient {
     }
 
     // MARK: - Whom to ask
-
-    private func makeLedger() {
-        guard isConnected(to: home) else { return }
-        if world.workload.once(in: 2) { return askMetadata(at: home) }
-        var topic = CreateTopicsRequest.CreatableTopic()
-        (topic.name, topic.numPartitions) = (Self.ledger, Self.ledgerPartitions)
-        topic.replicationFactor = Int16(min(options.replicas, servers.count))
-        var request = CreateTopicsRequest()
-        (request.topics, request.timeoutMs) = ([topic], 5000)
-        ask(request, version: 7, at: home) { _ in }
-    }
 
     private func findTransactionCoordinator(type: Int8, _ key: String, _ set: @escaping (inout TransactorState, HostID) -> Void) {
         guard isConnected(to: home) else { return }
@@ -127,12 +116,8 @@ extension KafkaClient {
     private func forget(_ coordinator: HostID) { if world.workload.once(in: 20) { transactor!.groupCoordinator = nil } }
 
     private func askForNumbers(_ lines: [Int32], at coordinator: HostID, _ then: @escaping ([Int32: Int64]) -> Void) {
-        var topic = OffsetFetchRequest.OffsetFetchRequestTopics()
-        (topic.name, topic.partitionIndexes) = (Self.ledger, lines)
-        var group = OffsetFetchRequest.OffsetFetchRequestGroup()
-        (group.groupId, group.topics) = (Self.lines, [topic])
-        var request = OffsetFetchRequest()
-        (request.groups, request.requireStable) = ([group], true)
+        var request = OffsetFetchRequest(group: Self.lines, topic: Self.ledger, partitions: lines)
+        request.requireStable = true
         ask(request, version: 9, at: coordinator) { reply in
             let found = reply.groups.first
             let parts = found?.topics.first?.partitions ?? []
@@ -223,12 +208,8 @@ extension KafkaClient {
         _ partition: Int32, from start: Int64, _ topic: KafkaWorkload.KnownTopic, _ then: @escaping (Int64, Bool) -> Void
     ) {
         guard let leader = topic.leaders[Int(partition)].map(way), isConnected(to: leader) else { return _ = lookAround() }
-        var wanted = FetchRequest.FetchPartition()
-        (wanted.partition, wanted.fetchOffset, wanted.partitionMaxBytes) = (partition, start, 1 << 16)
-        var one = FetchRequest.FetchTopic()
-        (one.topicId, one.partitions) = (topic.id, [wanted])
-        var request = FetchRequest()
-        (request.isolationLevel, request.maxWaitMs, request.minBytes, request.topics) = (1, 50, 1, [one])
+        var request = FetchRequest(.init(topic: topic.id, partition: partition), from: start, maxBytes: 1 << 16, maxWaitMs: 50)
+        request.isolationLevel = 1
         ask(request, version: 13, at: leader) { reply in
             guard let answer = reply.responses.first?.partitions.first else { return }
             if answer.errorCode == ErrorCode.offsetOutOfRange.rawValue { return }
@@ -242,7 +223,7 @@ extension KafkaClient {
 
     /// Reads the lines' numbers, then all partitions; transactions that nobody ends any more are over soon.
     func auditTransactions() {
-        guard let topic = workload.topics[Self.ledger] else { return makeLedger() }
+        guard let topic = workload.topics[Self.ledger] else { return makeTopic(Self.ledger, partitions: Self.ledgerPartitions) }
         if transactor!.next.isEmpty {
             guard let coordinator = transactor!.groupCoordinator else { return findTransactionCoordinator(type: 0, Self.lines) { $0.groupCoordinator = $1 } }
             guard isConnected(to: coordinator) else { return transactor!.groupCoordinator = nil }

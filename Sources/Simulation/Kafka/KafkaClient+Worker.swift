@@ -48,7 +48,7 @@ extension KafkaClient {
         } else if world.now >= worker!.nextHeartbeat || worker!.hasNews {
             return heartbeat(coordinator)
         }
-        guard let topic = workload.topics[Self.work] else { return makeTopic() }
+        guard let topic = workload.topics[Self.work] else { return makeTopic(Self.work, partitions: Self.partitions) }
         if !isCalm, world.workload.once(in: 4) { return produceWork(topic) }
         guard let partition = worker!.positions.keys.sorted().randomElement(using: &world.workload) else { return }
         guard let position = worker!.positions[partition]! else { return askForOffset(partition, coordinator) }
@@ -77,15 +77,10 @@ extension KafkaClient {
         }
     }
 
-    private func makeTopic() {
+    func makeTopic(_ name: String, partitions: Int32) {
         guard isConnected(to: home) else { return }
         if world.workload.once(in: 2) { return askMetadata(at: home) }
-        var topic = CreateTopicsRequest.CreatableTopic()
-        (topic.name, topic.numPartitions) = (Self.work, Self.partitions)
-        topic.replicationFactor = Int16(min(options.replicas, servers.count))
-        var request = CreateTopicsRequest()
-        (request.topics, request.timeoutMs) = ([topic], 5000)
-        ask(request, version: 7, at: home) { _ in }
+        ask(creation(of: name, partitions: partitions), version: 7, at: home) { _ in }
     }
 
     // MARK: - Membership
@@ -172,22 +167,13 @@ extension KafkaClient {
         let index = Int.random(in: 0..<topic.leaders.count, using: &world.workload)
         guard let leader = topic.leaders[index].map(way), isConnected(to: leader) else { return _ = lookAround() }
         let target = Target(name: Self.work, place: .init(topic: topic.id, partition: Int32(index)), leader: leader)
-        let (records, bytes) = newBatch(for: target.place)
-        send(bytes, to: target) { answer in
-            if answer.errorCode != 0 { return self.refused(answer.errorCode, target.place) }
-            self.acknowledged(records, at: answer.baseOffset, target.place)
-        }
+        produce(to: target)
     }
 
     private func askForOffset(_ partition: Int32, _ coordinator: HostID) {
         let member = worker!.member
-        var topic = OffsetFetchRequest.OffsetFetchRequestTopics()
-        (topic.name, topic.partitionIndexes) = (Self.work, [partition])
-        var group = OffsetFetchRequest.OffsetFetchRequestGroup()
-        (group.groupId, group.topics) = (Self.group, [topic])
-        if !options.isClassic { (group.memberId, group.memberEpoch) = (member, worker!.epoch) }
-        var request = OffsetFetchRequest()
-        request.groups = [group]
+        var request = OffsetFetchRequest(group: Self.group, topic: Self.work, partitions: [partition])
+        if !options.isClassic { (request.groups[0].memberId, request.groups[0].memberEpoch) = (member, worker!.epoch) }
         ask(request, version: 9, at: coordinator) { reply in
             guard self.worker!.member == member, self.worker!.positions[partition] != nil, let found = reply.groups.first, found.errorCode == 0,
                 let offset = found.topics.first?.partitions.first, offset.errorCode == 0
@@ -209,12 +195,8 @@ extension KafkaClient {
     }
 
     private func commit(_ partition: Int32, _ offset: Int64, _ topic: KafkaWorkload.KnownTopic, _ coordinator: HostID) {
-        var part = OffsetCommitRequest.OffsetCommitRequestPartition()
-        (part.partitionIndex, part.committedOffset) = (partition, offset)
-        var name = OffsetCommitRequest.OffsetCommitRequestTopic()
-        (name.name, name.partitions) = (Self.work, [part])
-        var request = OffsetCommitRequest()
-        (request.groupId, request.generationIdOrMemberEpoch, request.topics) = (Self.group, worker!.epoch, [name])
+        var request = OffsetCommitRequest(group: Self.group, topic: Self.work, partition: partition, offset: offset)
+        request.generationIdOrMemberEpoch = worker!.epoch
         (request.memberId, request.groupInstanceId) = options.isClassic ? (worker!.id, worker!.instance) : (worker!.member, nil)
         ask(request, version: 9, at: coordinator) { reply in
             if reply.topics.first?.partitions.first?.errorCode == 0 { self.workload.group.committed(partition, offset) }
@@ -228,11 +210,7 @@ extension KafkaClient {
         guard let coordinator = worker!.coordinator else { return findCoordinator() }
         guard isConnected(to: coordinator) else { return }
         let known = workload.group.committed
-        var group = OffsetFetchRequest.OffsetFetchRequestGroup()
-        (group.groupId, group.topics) = (Self.group, nil)
-        var request = OffsetFetchRequest()
-        request.groups = [group]
-        ask(request, version: 9, at: coordinator) { reply in
+        ask(OffsetFetchRequest(group: Self.group), version: 9, at: coordinator) { reply in
             guard let found = reply.groups.first, found.errorCode == 0 else { return self.worker!.coordinator = nil }
             let offsets = Dictionary((found.topics.first?.partitions ?? []).map { ($0.partitionIndex, $0.committedOffset) }) { first, _ in first }
             for (partition, offset) in known.sorted(by: { $0.key < $1.key }) where offsets[partition] ?? 0 < offset {

@@ -117,8 +117,6 @@ package struct KafkaOptions: Sendable {
     /// Clients speak with any one broker, as behind a load balancer; it forwards to leaders and coordinators.
     package var isBalanced = false
 
-    package init() {}
-
     static func drawn(from chance: inout SeededGenerator) -> KafkaOptions {
         var options = KafkaOptions()
         options.clients = Int.random(in: 0...2, using: &chance)
@@ -149,6 +147,4 @@ package struct KafkaCounters: Equatable, Sendable {
     package var fetched = 0
     /// Transactions committed.
     package var transactions = 0
-
-    package init() {}
 }

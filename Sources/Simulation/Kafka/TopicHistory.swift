@@ -11,8 +11,6 @@ package struct TopicHistory {
     private var records: [Record] = []
     private var namesOf: [String] = []
 
-    package init() {}
-
     /// - Returns: the record's place, for `finish`.
     package mutating func begin(client: Int, _ name: String, _ step: TopicStep, at now: Instant) -> Int {
         records.append(

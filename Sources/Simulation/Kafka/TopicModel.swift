@@ -43,8 +43,6 @@ package struct TopicModel: SequentialModel {
     }
     package let initial = Topic.absent
 
-    package init() {}
-
     package func apply(_ operation: TopicOperation, to state: Topic) -> Topic? {
         let (after, real) = perform(operation.step, on: state)
         switch (operation.outcome, real) {

@@ -16,8 +16,6 @@ package struct ZnodeHistory {
     /// How early a TTL node may expire. Its time is kept in whole milliseconds.
     var ttlToleranceMs: Int64 = 1
 
-    package init() {}
-
     /// The node's number in this history.
     package mutating func number(of path: String) -> Int {
         if let known = numbers[path] { return known }

@@ -28,11 +28,6 @@ package struct HostID: Hashable, Comparable, Sendable, CustomStringConvertible {
 package struct NetworkPath: Hashable, Sendable {
     package let from: HostID
     package let to: HostID
-
-    package init(from: HostID, to: HostID) {
-        self.from = from
-        self.to = to
-    }
 }
 
 package typealias SocketID = Int

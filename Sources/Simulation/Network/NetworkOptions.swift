@@ -13,6 +13,4 @@ package struct NetworkOptions: Sendable {
     package var userTimeoutMicroseconds: Int64 = 10_000_000
     /// Sockets accepted on this port have no keepalive or user timeout. On a real Kafka listener, both take minutes.
     package var portWithoutTimeouts: UInt16?
-
-    package init() {}
 }

@@ -53,12 +53,6 @@ package struct BootedBroker {
         package let listener: String
         /// Connections are dealt to these.
         package let loops: [LoopID]
-
-        package init(number: UInt16, listener: String, loops: [LoopID]) {
-            self.number = number
-            self.listener = listener
-            self.loops = loops
-        }
     }
     package var loops: [(id: LoopID, logic: any SimulatedLoop)]
     package var ports: [Port]
@@ -72,26 +66,12 @@ package struct BootedBroker {
     }
     package var whenUp: Rest?
     /// Whether an orderly stop need not wait any longer.
-    package var hasLeft: () -> Bool
+    package var hasLeft: () -> Bool = { true }
     /// Whether a log directory is offline until the next start.
-    package var hasLostDisk: () -> Bool
+    package var hasLostDisk: () -> Bool = { false }
     /// Whether its metadata log has yet to catch up with a leader's.
     var isCatchingUp: () -> Bool = { false }
     var closedLogCount: () -> Int = { 0 }
     var shareStateBytes: () -> Int = { 0 }
     var committedRecordsTruncated: () -> UInt64 = { 0 }
-
-    package init(
-        loops: [(id: LoopID, logic: any SimulatedLoop)], ports: [Port], probe: (any ReplicaProbe)? = nil, topology: SharedTopology? = nil,
-        whenUp: Rest? = nil, hasLeft: @escaping () -> Bool = { true },
-        hasLostDisk: @escaping () -> Bool = { false }
-    ) {
-        self.loops = loops
-        self.ports = ports
-        self.probe = probe
-        self.topology = topology
-        self.whenUp = whenUp
-        self.hasLeft = hasLeft
-        self.hasLostDisk = hasLostDisk
-    }
 }

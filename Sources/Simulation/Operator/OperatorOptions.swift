@@ -50,8 +50,6 @@ package struct OperatorOptions: Sendable {
     package var filePrefix = ""
     package var fileSuffix = ""
 
-    package init() {}
-
     static func drawn(from chance: inout SeededGenerator) -> OperatorOptions {
         var options = OperatorOptions()
         // There are many kinds of files, so these two are drawn more often.

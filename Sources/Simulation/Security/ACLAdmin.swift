@@ -46,12 +46,8 @@ final class ACLAdmin: ClientDriver {
     }
 
     private var topicCreation: CreateTopicsRequest {
-        var topic = CreateTopicsRequest.CreatableTopic()
-        (topic.name, topic.numPartitions) = (AccessChecker.topic, 1)
-        topic.replicationFactor = Int16(min(replicas, cluster.brokerNodes.count))
-        var request = CreateTopicsRequest()
-        (request.topics, request.timeoutMs) = ([topic], 1000)
-        return request
+        TopicAdmin(cluster: cluster, replicas: replicas...replicas)
+            .creation(of: AccessChecker.topic, partitions: 1, configs: [])
     }
 
     private static func creation(of acls: [ACLBinding]) -> CreateAclsRequest {

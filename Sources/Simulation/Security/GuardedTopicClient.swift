@@ -63,19 +63,14 @@ final class GuardedTopicClient: ClientDriver {
     private func fetch(_ id: TopicID, _ client: KafkaClient, at server: HostID) {
         // A lost response ends the session.
         let current = session.take().flatMap { $0.server == server ? $0 : nil }
-        var request = FetchRequest()
-        (request.maxWaitMs, request.minBytes) = (Int32.random(in: 0...600, using: &world.workload), 1)
+        var request = FetchRequest(
+            TopicIDPartition(topic: id, partition: 0), from: offset, maxBytes: 1 << 16,
+            maxWaitMs: Int32.random(in: 0...600, using: &world.workload))
         (request.sessionId, request.sessionEpoch) = (current?.id ?? 0, current?.nextEpoch ?? 0)
         if user == .stranger, world.workload.once(in: 2) {
             request.replicaId = Int32.random(in: 1...Int32(cluster.nodes.count), using: &world.workload)
         }
-        if current?.offset != offset {
-            var partition = FetchRequest.FetchPartition()
-            (partition.fetchOffset, partition.partitionMaxBytes) = (offset, 1 << 16)
-            var topic = FetchRequest.FetchTopic()
-            (topic.topicId, topic.partitions) = (id, [partition])
-            request.topics = [topic]
-        }
+        if current?.offset == offset { request.topics = [] }
         let (sentAt, nextEpoch) = (world.now, request.sessionEpoch + 1)
         client.ask(request, version: 13, at: server) { [self] response in
             if response.errorCode == 0, response.sessionId != 0 {

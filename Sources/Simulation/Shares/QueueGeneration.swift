@@ -21,8 +21,6 @@ package struct QueueGeneration {
     private var histories: [Int64: TaskHistory] = [:]
     private var deadLetters: Set<Int64> = []
 
-    package init() {}
-
     private var possibleMoves: [Int64] { failedMoves + unansweredMoves }
 
     var isFirst: Bool { startedAt.nanoseconds == 0 }

@@ -34,8 +34,6 @@ package struct ShareOptions: Sendable {
         ShareRules(deliveryLimit: 2, backoffMs: 0, readsCommitted: false, deadLetters: .dropped),
     ]
 
-    package init() {}
-
     static func drawn(from chance: inout SeededGenerator) -> ShareOptions {
         var options = ShareOptions()
         (options.groupCount, options.members) = chance.pick((1, 3), (1, 4), (2, 2))

@@ -33,8 +33,6 @@ package struct TopicOptions: Sendable {
     var tieredTopics: [TieredTopic] = [.kept]
     var hasTieredTopics: Bool = false
 
-    package init() {}
-
     static func drawn(count: Int, from chance: inout SeededGenerator) -> TopicOptions {
         var options = TopicOptions()
         options.specs = (0..<count).map { TopicSpec.drawn("shared.\($0)", from: &chance) }

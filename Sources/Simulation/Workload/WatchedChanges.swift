@@ -12,13 +12,6 @@ package struct WatchedChanges {
         package let from: Int64
         package var told: Set<Told> = []
 
-        package init(client: Int, path: String, isRecursive: Bool, from: Int64) {
-            self.client = client
-            self.path = path
-            self.isRecursive = isRecursive
-            self.from = from
-        }
-
         package func covers(_ path: String) -> Bool {
             path == self.path || isRecursive && path.hasPrefix(self.path == "/" ? "/" : self.path + "/")
         }
@@ -26,18 +19,11 @@ package struct WatchedChanges {
     package struct Told: Hashable, Sendable {
         package let path: String
         package let zxid: Int64
-
-        package init(path: String, zxid: Int64) {
-            self.path = path
-            self.zxid = zxid
-        }
     }
     private var changes: [Told] = []
     private var spans: [(span: Span, to: Int64)] = []
     /// Nodes that only some may read: others are not told of them.
     package var guarded: Set<String> = []
-
-    package init() {}
 
     package mutating func changed(_ path: String, zxid: Int64) {
         changes.append(Told(path: path, zxid: zxid))

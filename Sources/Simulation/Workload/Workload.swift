@@ -125,6 +125,4 @@ package struct WorkloadCounters: Equatable, Sendable {
     package var sessions = 0
     package var expired = 0
     package var events = 0
-
-    package init() {}
 }

@@ -36,8 +36,6 @@ package struct WorkloadOptions: Sendable {
     package var topics = TopicOptions()
     package var shares = ShareOptions()
 
-    package init() {}
-
     static func drawn(from chance: inout SeededGenerator) -> WorkloadOptions {
         var options = WorkloadOptions()
         options.clients = Int.random(in: 2...8, using: &chance)

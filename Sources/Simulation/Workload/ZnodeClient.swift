@@ -52,8 +52,6 @@ package final class ZnodeClient {
     }
     /// When it was last answered a write, be it by a refusal.
     package internal(set) var lastWriteAt: Instant?
-    /// When it was connected last.
-    package internal(set) var connectedAt = Instant(nanoseconds: 0)
 
     var incoming: [UInt8] = []
     var outgoing: [UInt8] = []
@@ -194,7 +192,6 @@ package final class ZnodeClient {
         session.aliveAt = max(session.aliveAt, lastSent)
         session.knownAliveAt = max(session.knownAliveAt, lastSent)
         state = .connected(socket)
-        connectedAt = world.now
         world.note(place, "connected, session", text: String(session.id, radix: 16))
         authenticate()
         if !watches.isEmpty { rearmWatches() }

@@ -2,8 +2,6 @@
 package struct Digest: Hashable, Sendable, CustomStringConvertible {
     package private(set) var value: UInt64 = 0xCBF2_9CE4_8422_2325
 
-    package init() {}
-
     package mutating func mix(_ word: UInt64) {
         var mixed = value ^ word
         mixed = (mixed ^ mixed >> 30) &* 0xBF58_476D_1CE4_E5B9

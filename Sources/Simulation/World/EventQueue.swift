@@ -9,8 +9,6 @@ package struct EventQueue<Event> {
     private var freeSlots: [Int] = []
     private var nextSequence: UInt64 = 0
 
-    package init() {}
-
     package var isEmpty: Bool { heap.isEmpty }
     package var count: Int { heap.count }
     /// When the earliest is due.

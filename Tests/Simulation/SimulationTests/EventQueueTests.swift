@@ -1,6 +1,7 @@
-import Simulation
 import Testing
 import Vocabulary
+
+@testable import Simulation
 
 struct EventQueueTests {
     @Test(arguments: 0..<30 as Range<UInt64>)

@@ -1,6 +1,7 @@
-import Simulation
 import Testing
 import Vocabulary
+
+@testable import Simulation
 
 /// What Kafka's clients hold brokers to: a good history passes, a bad one does not.
 struct KafkaCheckerTests {

@@ -1,6 +1,7 @@
-import Simulation
 import Testing
 import Vocabulary
+
+@testable import Simulation
 
 /// Nodes that go by themselves, and nodes that not everybody may read, in histories.
 struct MortalHistoryTests {

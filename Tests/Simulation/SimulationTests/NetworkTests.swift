@@ -1,6 +1,7 @@
-import Simulation
 import Testing
 import Vocabulary
+
+@testable import Simulation
 
 /// Two machines and a connection between them.
 struct NetworkTests {

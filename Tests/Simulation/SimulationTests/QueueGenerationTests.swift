@@ -1,6 +1,7 @@
-import Simulation
 import Testing
 import Vocabulary
+
+@testable import Simulation
 
 struct QueueGenerationTests {
     private var generation = QueueGeneration()

@@ -1,9 +1,10 @@
 import BrokerRuntime
 import Partitions
 import SimulatedDisk
-import Simulation
 import Testing
 import Vocabulary
+
+@testable import Simulation
 
 /// The simulator on its own: a service that keeps all promises passes, one with a bug is found out.
 struct ToyClusterTests {

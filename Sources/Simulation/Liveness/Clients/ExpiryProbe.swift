@@ -60,10 +60,7 @@ final class ExpiryProbe: ClientDriver {
     private func lookUp(_ key: String, _ client: KafkaClient, result: @escaping (_ exists: Bool) -> Void) {
         switch kind {
         case .group:
-            var group = OffsetFetchRequest.OffsetFetchRequestGroup()
-            (group.groupId, group.topics) = (key, nil)
-            var request = OffsetFetchRequest()
-            request.groups = [group]
+            let request = OffsetFetchRequest(group: key)
             router.send(request, version: 9, to: coordinator, client, errorCode: \.groups.first?.errorCode) {
                 response, error in
                 guard error == .none || error == .groupIdNotFound else { return }

@@ -52,13 +52,11 @@ final class StickyConsumer: ClientDriver {
     }
 
     private func fetch(_ client: KafkaClient) {
-        var wanted = FetchRequest.FetchPartition()
-        (wanted.partition, wanted.fetchOffset, wanted.partitionMaxBytes) = (partition, position, 1 << 20)
-        wanted.currentLeaderEpoch = router.leaderEpoch(of: partition)
-        var fetchTopic = FetchRequest.FetchTopic()
-        (fetchTopic.topic, fetchTopic.partitions) = (topic, [wanted])
         var request = FetchRequest()
-        (request.topics, request.minBytes, request.maxWaitMs) = ([fetchTopic], 1, 500)
+        (request.minBytes, request.maxWaitMs) = (1, 500)
+        request.add(
+            TopicPartition(topic: topic, partition: partition), from: position, maxBytes: 1 << 20,
+            leaderEpoch: LeaderEpoch(router.leaderEpoch(of: partition)))
         router.send(
             request, version: 12, to: .leader(partition: partition), client,
             errorCode: \.responses.first?.partitions.first?.errorCode
