@@ -1,24 +1,19 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// AlterConfigs (33): replaces all of a resource's values. Source: KIP-133.
-package final class AlterConfigsHandler: APIHandler {
-    private let loop: ControlEnvironment
-    private let controller: ControllerClient
-
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        self.loop = loop
-        self.controller = controller
-    }
+struct AlterConfigsHandler: APIHandler {
+    let loop: ControlEnvironment
+    let controller: ControllerClient
 
     /// `route` checks each resource.
-    package static func accesses(of request: AlterConfigsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: AlterConfigsRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: AlterConfigsRequest, with router: Router) -> Route<
+    static func route(_ request: AlterConfigsRequest, with router: Router) -> Route<
         AlterConfigsRequest
     > {
         Route(request, items: \.resources, appending: \.responses, .toBroker) {
@@ -26,7 +21,7 @@ package final class AlterConfigsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: AlterConfigsRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: AlterConfigsRequest, _ error: ErrorCode, version: Int16)
         -> AlterConfigsResponse
     {
         response(
@@ -35,7 +30,7 @@ package final class AlterConfigsHandler: APIHandler {
             })
     }
 
-    package func handle(_ request: AlterConfigsRequest, _ reply: Reply<AlterConfigsResponse>) {
+    func handle(_ request: AlterConfigsRequest, _ reply: Reply<AlterConfigsResponse>) {
         let changes = ConfigChanges(loop: loop, controller: controller, context: reply.context)
         var replacements: [ConfigReplacement] = []
         for resource in request.resources {
@@ -70,7 +65,7 @@ package final class AlterConfigsHandler: APIHandler {
 }
 
 extension AlterConfigsHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: AlterConfigsRequest, _ response: AlterConfigsResponse, version: Int16
     ) -> [AdminChange] {
         if request.validateOnly { return [] }

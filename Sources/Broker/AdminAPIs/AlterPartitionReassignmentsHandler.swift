@@ -1,29 +1,19 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// AlterPartitionReassignments (45). Source: KIP-455.
-package final class AlterPartitionReassignmentsHandler: AnyBrokerHandler {
-    private let controller: ControllerClient
+struct AlterPartitionReassignmentsHandler: AnyBrokerHandler {
+    let controller: ControllerClient
 
-    package init(controller: ControllerClient) { self.controller = controller }
-
-    package static func accesses(of request: AlterPartitionReassignmentsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: AlterPartitionReassignmentsRequest, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    package static func errorResponse(
-        to request: AlterPartitionReassignmentsRequest, _ error: ErrorCode, version: Int16
-    ) -> AlterPartitionReassignmentsResponse {
-        var response = AlterPartitionReassignmentsResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(
+    func handle(
         _ request: AlterPartitionReassignmentsRequest, _ reply: Reply<AlterPartitionReassignmentsResponse>
     ) {
         let moves = request.topics.flatMap { topic in
@@ -65,7 +55,7 @@ package final class AlterPartitionReassignmentsHandler: AnyBrokerHandler {
 }
 
 extension AlterPartitionReassignmentsHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: AlterPartitionReassignmentsRequest, _ response: AlterPartitionReassignmentsResponse,
         version: Int16
     ) -> [AdminChange] {
@@ -93,3 +83,5 @@ extension AlterPartitionReassignmentsHandler: AuditedHandler {
             ?? "cancel reassignment of \(partition)"
     }
 }
+
+extension AlterPartitionReassignmentsResponse: ErrorCodeResponse {}

@@ -1,23 +1,21 @@
-package import BrokerRuntime
+import BrokerRuntime
 import HashTreeCollections
-package import Messages
+import Messages
 import Metadata
 import Partitions
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// AlterReplicaLogDirs (34): moves replicas between a broker's log directories. Source: KIP-113.
-package final class AlterReplicaLogDirsHandler: APIHandler {
-    private let mover: LogMover
+struct AlterReplicaLogDirsHandler: APIHandler {
+    let mover: LogMover
 
-    package init(mover: LogMover) { self.mover = mover }
-
-    package static func accesses(of request: AlterReplicaLogDirsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: AlterReplicaLogDirsRequest, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    package static func route(_ request: AlterReplicaLogDirsRequest, with router: Router) -> Route<
+    static func route(_ request: AlterReplicaLogDirsRequest, with router: Router) -> Route<
         AlterReplicaLogDirsRequest
     > {
         guard router.isBrokerAmbiguous else {
@@ -41,13 +39,13 @@ package final class AlterReplicaLogDirsHandler: APIHandler {
             ?? Route(rejecting: .replicaNotAvailable)
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: AlterReplicaLogDirsRequest, _ error: ErrorCode, version: Int16
     ) -> AlterReplicaLogDirsResponse {
         response(to: request) { _, _ in error }
     }
 
-    package func handle(_ request: AlterReplicaLogDirsRequest, _ reply: Reply<AlterReplicaLogDirsResponse>) {
+    func handle(_ request: AlterReplicaLogDirsRequest, _ reply: Reply<AlterReplicaLogDirsResponse>) {
         reply.send(Self.response(to: request, move: mover.move))
     }
 
@@ -77,7 +75,7 @@ package final class AlterReplicaLogDirsHandler: APIHandler {
 }
 
 extension AlterReplicaLogDirsHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: AlterReplicaLogDirsRequest, _ response: AlterReplicaLogDirsResponse, version: Int16
     ) -> [AdminChange] {
         // The results of one topic are in the order in which `response(to:move:)` made them.

@@ -1,24 +1,19 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// CreatePartitions (37). Source: KIP-195.
-package final class CreatePartitionsHandler: APIHandler {
-    private let loop: ControlEnvironment
-    private let controller: ControllerClient
-
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        self.loop = loop
-        self.controller = controller
-    }
+struct CreatePartitionsHandler: APIHandler {
+    let loop: ControlEnvironment
+    let controller: ControllerClient
 
     /// `route` checks each topic.
-    package static func accesses(of request: CreatePartitionsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: CreatePartitionsRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: CreatePartitionsRequest, with router: Router) -> Route<
+    static func route(_ request: CreatePartitionsRequest, with router: Router) -> Route<
         CreatePartitionsRequest
     > {
         Route(request, items: \.topics, appending: \.results, .toBroker) {
@@ -26,13 +21,13 @@ package final class CreatePartitionsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: CreatePartitionsRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: CreatePartitionsRequest, _ error: ErrorCode, version: Int16)
         -> CreatePartitionsResponse
     {
         response(to: request, MetadataError(error))
     }
 
-    package func handle(_ request: CreatePartitionsRequest, _ reply: Reply<CreatePartitionsResponse>) {
+    func handle(_ request: CreatePartitionsRequest, _ reply: Reply<CreatePartitionsResponse>) {
         var quota = MutationQuota(loop.broker, reply.context, image: loop.image, strictFrom: 3)
         var throttled: [CreatePartitionsResponse.CreatePartitionsTopicResult] = []
         let admitted = request.topics.filter { topic in
@@ -81,7 +76,7 @@ package final class CreatePartitionsHandler: APIHandler {
 }
 
 extension CreatePartitionsHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: CreatePartitionsRequest, _ response: CreatePartitionsResponse, version: Int16
     ) -> [AdminChange] {
         if request.validateOnly { return [] }

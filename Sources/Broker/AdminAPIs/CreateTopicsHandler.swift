@@ -1,26 +1,26 @@
-package import BrokerRuntime
+import BrokerRuntime
 import Configuration
 import CoreProperties
-package import Messages
+import Messages
 import Metadata
-package import Replicas
-package import Requests
-package import Vocabulary
+import Replicas
+import Requests
+import Vocabulary
 
 /// CreateTopics (19). Source: KIP-4, KIP-464 (defaults), KIP-516 (ids), KIP-525 (configurations in the response).
-package final class CreateTopicsHandler: APIHandler {
+final class CreateTopicsHandler: APIHandler {
     private let loop: ControlEnvironment
     private let controller: ControllerClient
 
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
+    init(loop: ControlEnvironment, controller: ControllerClient) {
         self.loop = loop
         self.controller = controller
     }
 
     /// `route` checks each topic.
-    package static func accesses(of request: CreateTopicsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: CreateTopicsRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: CreateTopicsRequest, with router: Router) -> Route<
+    static func route(_ request: CreateTopicsRequest, with router: Router) -> Route<
         CreateTopicsRequest
     > {
         Route(request, items: \.topics, appending: \.topics, .toBroker) {
@@ -28,13 +28,13 @@ package final class CreateTopicsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: CreateTopicsRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: CreateTopicsRequest, _ error: ErrorCode, version: Int16)
         -> CreateTopicsResponse
     {
         response(to: request, MetadataError(error))
     }
 
-    package func handle(_ request: CreateTopicsRequest, _ reply: Reply<CreateTopicsResponse>) {
+    func handle(_ request: CreateTopicsRequest, _ reply: Reply<CreateTopicsResponse>) {
         var quota = MutationQuota(loop.broker, reply.context, image: loop.image, strictFrom: 6)
         var throttled: [CreateTopicsResponse.CreatableTopicResult] = []
         let admitted = request.topics.filter { topic in
@@ -129,7 +129,7 @@ package final class CreateTopicsHandler: APIHandler {
 }
 
 extension CreateTopicsHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: CreateTopicsRequest, _ response: CreateTopicsResponse, version: Int16
     ) -> [AdminChange] {
         if request.validateOnly { return [] }

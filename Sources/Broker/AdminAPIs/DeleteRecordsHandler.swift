@@ -1,21 +1,19 @@
-package import BrokerRuntime
-package import LogMaintenance
-package import Messages
+import BrokerRuntime
+import LogMaintenance
+import Messages
 import Partitions
 import Replicas
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 
 /// DeleteRecords (21): advances log start offsets. Source: KIP-107.
-package final class DeleteRecordsHandler: APIHandler {
-    private let deleter: RecordDeleter
-
-    package init(deleter: RecordDeleter) { self.deleter = deleter }
+struct DeleteRecordsHandler: APIHandler {
+    let deleter: RecordDeleter
 
     /// `route` checks each topic.
-    package static func accesses(of request: DeleteRecordsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: DeleteRecordsRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: DeleteRecordsRequest, with router: Router) -> Route<
+    static func route(_ request: DeleteRecordsRequest, with router: Router) -> Route<
         DeleteRecordsRequest
     > {
         let forwarding = Forwarding.toLeader(waitMs: max(request.timeoutMs, PendingFsync.waitMaxMs))
@@ -26,13 +24,13 @@ package final class DeleteRecordsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: DeleteRecordsRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: DeleteRecordsRequest, _ error: ErrorCode, version: Int16)
         -> DeleteRecordsResponse
     {
         response(to: request) { (-1, error) }
     }
 
-    package func handle(_ request: DeleteRecordsRequest, _ reply: Reply<DeleteRecordsResponse>) {
+    func handle(_ request: DeleteRecordsRequest, _ reply: Reply<DeleteRecordsResponse>) {
         let deletions = request.topics.flatMap { topic in
             topic.partitions.map {
                 (
@@ -72,7 +70,7 @@ package final class DeleteRecordsHandler: APIHandler {
 }
 
 extension DeleteRecordsHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: DeleteRecordsRequest, _ response: DeleteRecordsResponse, version: Int16
     ) -> [AdminChange] {
         zip(request.topics, response.topics).flatMap { topic, results in

@@ -1,24 +1,19 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Replicas
-package import Requests
-package import Vocabulary
+import Replicas
+import Requests
+import Vocabulary
 
 /// DeleteTopics (20), by name or, from version 6, by id. Source: KIP-4, KIP-516.
-package final class DeleteTopicsHandler: AnyBrokerHandler {
-    private let loop: ControlEnvironment
-    private let controller: ControllerClient
-
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        self.loop = loop
-        self.controller = controller
-    }
+struct DeleteTopicsHandler: AnyBrokerHandler {
+    let loop: ControlEnvironment
+    let controller: ControllerClient
 
     /// `handle` checks each topic.
-    package static func accesses(of request: DeleteTopicsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: DeleteTopicsRequest, version: Int16) -> [Access] { [] }
 
-    package static func errorResponse(to request: DeleteTopicsRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: DeleteTopicsRequest, _ error: ErrorCode, version: Int16)
         -> DeleteTopicsResponse
     {
         var response = DeleteTopicsResponse()
@@ -32,7 +27,7 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
         InternalTopic(named: name) ?? loop.deletionGuards.compactMap { $0(name, loop.image) }.first
     }
 
-    package func handle(_ request: DeleteTopicsRequest, _ reply: Reply<DeleteTopicsResponse>) {
+    func handle(_ request: DeleteTopicsRequest, _ reply: Reply<DeleteTopicsResponse>) {
         var response = DeleteTopicsResponse()
         var references: [TopicReference] = []
         let isForced = reply.context.clientID == InternalTopic.forceDeleteClientID
@@ -117,7 +112,7 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
 }
 
 extension DeleteTopicsHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: DeleteTopicsRequest, _ response: DeleteTopicsResponse, version: Int16
     ) -> [AdminChange] {
         response.responses.map { result in

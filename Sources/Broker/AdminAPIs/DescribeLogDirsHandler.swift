@@ -1,34 +1,24 @@
-package import BrokerRuntime
-package import Messages
-package import Requests
-package import Replicas
-package import Vocabulary
+import BrokerRuntime
+import Messages
+import Requests
+import Replicas
+import Vocabulary
 
 /// DescribeLogDirs (35): the replicas in each log directory, and their sizes. Source: KIP-113, KIP-827.
-package final class DescribeLogDirsHandler: APIHandler {
-    private let inventory: LogDirectoryInventory
+struct DescribeLogDirsHandler: APIHandler {
+    let inventory: LogDirectoryInventory
 
-    package init(inventory: LogDirectoryInventory) { self.inventory = inventory }
-
-    package static func accesses(of request: DescribeLogDirsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: DescribeLogDirsRequest, version: Int16) -> [Access] {
         [Access(.describe, .cluster)]
     }
 
-    package static func route(_ request: DescribeLogDirsRequest, with router: Router) -> Route<
+    static func route(_ request: DescribeLogDirsRequest, with router: Router) -> Route<
         DescribeLogDirsRequest
     > {
         router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .brokerNotAvailable)
     }
 
-    package static func errorResponse(to request: DescribeLogDirsRequest, _ error: ErrorCode, version: Int16)
-        -> DescribeLogDirsResponse
-    {
-        var response = DescribeLogDirsResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: DescribeLogDirsRequest, _ reply: Reply<DescribeLogDirsResponse>) {
+    func handle(_ request: DescribeLogDirsRequest, _ reply: Reply<DescribeLogDirsResponse>) {
         let wanted = request.topics?.reduce(into: [ExactText: Set<Int32>]()) {
             $0[$1.topic.exact, default: []].formUnion($1.partitions)
         }
@@ -74,3 +64,5 @@ package final class DescribeLogDirsHandler: APIHandler {
         return partition
     }
 }
+
+extension DescribeLogDirsResponse: ErrorCodeResponse {}

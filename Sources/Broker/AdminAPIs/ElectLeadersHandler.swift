@@ -1,28 +1,28 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// ElectLeaders (43): preferred and unclean elections. Source: KIP-460.
-package final class ElectLeadersHandler: AnyBrokerHandler {
+final class ElectLeadersHandler: AnyBrokerHandler {
     /// Below the clients' default `request.timeout.ms`, so that they learn the cause.
     private static let retryMaxMs: Int32 = 15_000
 
     private let loop: ControlEnvironment
     private let controller: ControllerClient
 
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
+    init(loop: ControlEnvironment, controller: ControllerClient) {
         self.loop = loop
         self.controller = controller
     }
 
-    package static func accesses(of request: ElectLeadersRequest, version: Int16) -> [Access] {
+    static func accesses(of request: ElectLeadersRequest, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    package static func errorResponse(to request: ElectLeadersRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: ElectLeadersRequest, _ error: ErrorCode, version: Int16)
         -> ElectLeadersResponse
     {
         var response = response(to: request, .refused(MetadataError(error)))
@@ -30,7 +30,7 @@ package final class ElectLeadersHandler: AnyBrokerHandler {
         return response
     }
 
-    package func handle(_ request: ElectLeadersRequest, _ reply: Reply<ElectLeadersResponse>) {
+    func handle(_ request: ElectLeadersRequest, _ reply: Reply<ElectLeadersResponse>) {
         guard request.electionType == 0 || request.electionType == 1 else {
             var response = Self.response(
                 to: request,
@@ -87,7 +87,7 @@ package final class ElectLeadersHandler: AnyBrokerHandler {
 }
 
 extension ElectLeadersHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: ElectLeadersRequest, _ response: ElectLeadersResponse, version: Int16
     ) -> [AdminChange] {
         let kind = request.electionType == 1 ? "unclean" : "preferred"

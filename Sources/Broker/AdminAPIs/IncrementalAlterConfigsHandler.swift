@@ -1,26 +1,21 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// IncrementalAlterConfigs (44): changes only the named values. Source: KIP-339.
-package final class IncrementalAlterConfigsHandler: APIHandler {
-    private let loop: ControlEnvironment
-    private let controller: ControllerClient
-
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        self.loop = loop
-        self.controller = controller
-    }
+struct IncrementalAlterConfigsHandler: APIHandler {
+    let loop: ControlEnvironment
+    let controller: ControllerClient
 
     /// `route` checks each resource.
-    package static func accesses(of request: IncrementalAlterConfigsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: IncrementalAlterConfigsRequest, version: Int16) -> [Access] {
         []
     }
 
-    package static func route(_ request: IncrementalAlterConfigsRequest, with router: Router) -> Route<
+    static func route(_ request: IncrementalAlterConfigsRequest, with router: Router) -> Route<
         IncrementalAlterConfigsRequest
     > {
         Route(request, items: \.resources, appending: \.responses, .toBroker) {
@@ -28,7 +23,7 @@ package final class IncrementalAlterConfigsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: IncrementalAlterConfigsRequest, _ error: ErrorCode, version: Int16
     ) -> IncrementalAlterConfigsResponse {
         response(
@@ -37,7 +32,7 @@ package final class IncrementalAlterConfigsHandler: APIHandler {
             })
     }
 
-    package func handle(
+    func handle(
         _ request: IncrementalAlterConfigsRequest, _ reply: Reply<IncrementalAlterConfigsResponse>
     ) {
         let changes = ConfigChanges(loop: loop, controller: controller, context: reply.context)
@@ -90,7 +85,7 @@ package final class IncrementalAlterConfigsHandler: APIHandler {
 }
 
 extension IncrementalAlterConfigsHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: IncrementalAlterConfigsRequest, _ response: IncrementalAlterConfigsResponse, version: Int16
     ) -> [AdminChange] {
         if request.validateOnly { return [] }

@@ -1,29 +1,19 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// ListPartitionReassignments (46). Source: KIP-455.
-package final class ListPartitionReassignmentsHandler: AnyBrokerHandler {
-    private let loop: ControlEnvironment
+struct ListPartitionReassignmentsHandler: AnyBrokerHandler {
+    let loop: ControlEnvironment
 
-    package init(loop: ControlEnvironment) { self.loop = loop }
-
-    package static func accesses(of request: ListPartitionReassignmentsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: ListPartitionReassignmentsRequest, version: Int16) -> [Access] {
         [Access(.describe, .cluster)]
     }
 
-    package static func errorResponse(
-        to request: ListPartitionReassignmentsRequest, _ error: ErrorCode, version: Int16
-    ) -> ListPartitionReassignmentsResponse {
-        var response = ListPartitionReassignmentsResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(
+    func handle(
         _ request: ListPartitionReassignmentsRequest, _ reply: Reply<ListPartitionReassignmentsResponse>
     ) {
         let image = loop.image
@@ -48,3 +38,5 @@ package final class ListPartitionReassignmentsHandler: AnyBrokerHandler {
         reply.send(response)
     }
 }
+
+extension ListPartitionReassignmentsResponse: ErrorCodeResponse {}

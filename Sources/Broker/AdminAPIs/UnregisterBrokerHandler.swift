@@ -1,33 +1,20 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// UnregisterBroker (64): removes a broker that will not come back.
-package final class UnregisterBrokerHandler: AnyBrokerHandler {
-    private let loop: ControlEnvironment
-    private let controller: ControllerClient
+struct UnregisterBrokerHandler: AnyBrokerHandler {
+    let loop: ControlEnvironment
+    let controller: ControllerClient
 
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        self.loop = loop
-        self.controller = controller
-    }
-
-    package static func accesses(of request: UnregisterBrokerRequest, version: Int16) -> [Access] {
+    static func accesses(of request: UnregisterBrokerRequest, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    package static func errorResponse(to request: UnregisterBrokerRequest, _ error: ErrorCode, version: Int16)
-        -> UnregisterBrokerResponse
-    {
-        var response = UnregisterBrokerResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: UnregisterBrokerRequest, _ reply: Reply<UnregisterBrokerResponse>) {
+    func handle(_ request: UnregisterBrokerRequest, _ reply: Reply<UnregisterBrokerResponse>) {
         func respond(_ error: MetadataError?) {
             var response = UnregisterBrokerResponse()
             if let error {
@@ -45,7 +32,7 @@ package final class UnregisterBrokerHandler: AnyBrokerHandler {
 }
 
 extension UnregisterBrokerHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: UnregisterBrokerRequest, _ response: UnregisterBrokerResponse, version: Int16
     ) -> [AdminChange] {
         [
@@ -54,3 +41,5 @@ extension UnregisterBrokerHandler: AuditedHandler {
         ]
     }
 }
+
+extension UnregisterBrokerResponse: ErrorCodeResponse {}

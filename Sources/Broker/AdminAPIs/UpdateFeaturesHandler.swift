@@ -1,27 +1,25 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// UpdateFeatures (57): finalizes feature levels. Source: KIP-584, KIP-1022 (one result for all, from version 2).
-package final class UpdateFeaturesHandler: AnyBrokerHandler {
-    private let controller: ControllerClient
+struct UpdateFeaturesHandler: AnyBrokerHandler {
+    let controller: ControllerClient
 
-    package init(controller: ControllerClient) { self.controller = controller }
-
-    package static func accesses(of request: UpdateFeaturesRequest, version: Int16) -> [Access] {
+    static func accesses(of request: UpdateFeaturesRequest, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    package static func errorResponse(to request: UpdateFeaturesRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: UpdateFeaturesRequest, _ error: ErrorCode, version: Int16)
         -> UpdateFeaturesResponse
     {
         response(to: request, MetadataError(error), version: version)
     }
 
-    package func handle(_ request: UpdateFeaturesRequest, _ reply: Reply<UpdateFeaturesResponse>) {
+    func handle(_ request: UpdateFeaturesRequest, _ reply: Reply<UpdateFeaturesResponse>) {
         if let reason = request.featureUpdates.compactMap({
             Self.problem(with: $0, from: reply.context.origin)
         }).first {
@@ -78,7 +76,7 @@ package final class UpdateFeaturesHandler: AnyBrokerHandler {
 }
 
 extension UpdateFeaturesHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: UpdateFeaturesRequest, _ response: UpdateFeaturesResponse, version: Int16
     ) -> [AdminChange] {
         if request.validateOnly { return [] }

@@ -1,33 +1,19 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
 import Partitions
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 
 /// ApiVersions (18): the first request of most clients, in which they also identify themselves (KIP-511).
-package final class ApiVersionsHandler: AnyBrokerHandler {
-    private let loop: LoopEnvironment
-    private let connections: ClientConnections
-    private let apis: [ServedAPI]
+struct ApiVersionsHandler: AnyBrokerHandler {
+    let loop: LoopEnvironment
+    let connections: ClientConnections
+    let apis: [ServedAPI]
 
-    package init(loop: LoopEnvironment, connections: ClientConnections, apis: [ServedAPI]) {
-        self.loop = loop
-        self.connections = connections
-        self.apis = apis
-    }
+    static func accesses(of request: ApiVersionsRequest, version: Int16) -> [Access] { [] }
 
-    package static func accesses(of request: ApiVersionsRequest, version: Int16) -> [Access] { [] }
-
-    package static func errorResponse(to request: ApiVersionsRequest, _ error: ErrorCode, version: Int16)
-        -> ApiVersionsResponse
-    {
-        var response = ApiVersionsResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: ApiVersionsRequest, _ reply: Reply<ApiVersionsResponse>) {
+    func handle(_ request: ApiVersionsRequest, _ reply: Reply<ApiVersionsResponse>) {
         if reply.version >= 3,
             !(Self.isValid(request.clientSoftwareName) && Self.isValid(request.clientSoftwareVersion))
         {
@@ -105,3 +91,5 @@ package final class ApiVersionsHandler: AnyBrokerHandler {
         }
     }
 }
+
+extension ApiVersionsResponse: ErrorCodeResponse {}

@@ -1,39 +1,31 @@
 import BrokerCore
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
 import Partitions
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 
 /// DescribeCluster (60). Source: KIP-700, KIP-919 (endpoint types), KIP-1073 (fenced brokers).
-package final class DescribeClusterHandler: APIHandler {
+final class DescribeClusterHandler: APIHandler {
     private let loop: LoopEnvironment
 
     private let features: Features
 
     init(loop: LoopEnvironment, features: Features) { (self.loop, self.features) = (loop, features) }
 
-    package static func accesses(of request: DescribeClusterRequest, version: Int16) -> [Access] {
+    static func accesses(of request: DescribeClusterRequest, version: Int16) -> [Access] {
         request.includeStatistics ? [Access(.describe, .cluster)] : []
     }
 
-    package static func route(_ request: DescribeClusterRequest, with router: Router) -> Route<
+    static func route(_ request: DescribeClusterRequest, with router: Router) -> Route<
         DescribeClusterRequest
     > {
         guard request.includeStatistics else { return Route(to: .here) }
         return router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .brokerNotAvailable)
     }
 
-    package static func errorResponse(to request: DescribeClusterRequest, _ error: ErrorCode, version: Int16)
-        -> DescribeClusterResponse
-    {
-        var response = DescribeClusterResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: DescribeClusterRequest, _ reply: Reply<DescribeClusterResponse>) {
+    func handle(_ request: DescribeClusterRequest, _ reply: Reply<DescribeClusterResponse>) {
         let isController = loop.broker.config.controllerListeners.contains(reply.context.origin.listener)
         let own: EndpointType = isController ? .controller : .broker
         var response = DescribeClusterResponse()
@@ -138,3 +130,5 @@ package final class DescribeClusterHandler: APIHandler {
         response.controllerId = response.brokers.contains { $0.brokerId == leader } ? leader : -1
     }
 }
+
+extension DescribeClusterResponse: ErrorCodeResponse {}

@@ -1,19 +1,17 @@
-package import BrokerRuntime
-package import Messages
-package import Requests
-package import Vocabulary
+import BrokerRuntime
+import Messages
+import Requests
+import Vocabulary
 
 /// DescribeConfigs (32): the effective values, their sources and their documentation. Source: KIP-133, KIP-226,
 /// KIP-524, KIP-569.
-package final class DescribeConfigsHandler: APIHandler {
-    private let loop: LoopEnvironment
-
-    package init(loop: LoopEnvironment) { self.loop = loop }
+struct DescribeConfigsHandler: APIHandler {
+    let loop: LoopEnvironment
 
     /// `route` checks each resource.
-    package static func accesses(of request: DescribeConfigsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: DescribeConfigsRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: DescribeConfigsRequest, with router: Router) -> Route<
+    static func route(_ request: DescribeConfigsRequest, with router: Router) -> Route<
         DescribeConfigsRequest
     > {
         Route(request, items: \.resources, appending: \.results, .toBroker) {
@@ -22,7 +20,7 @@ package final class DescribeConfigsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: DescribeConfigsRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: DescribeConfigsRequest, _ error: ErrorCode, version: Int16)
         -> DescribeConfigsResponse
     {
         var response = DescribeConfigsResponse()
@@ -35,7 +33,7 @@ package final class DescribeConfigsHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: DescribeConfigsRequest, _ reply: Reply<DescribeConfigsResponse>) {
+    func handle(_ request: DescribeConfigsRequest, _ reply: Reply<DescribeConfigsResponse>) {
         let description = ConfigDescription(
             loop.view(for: reply.context), logLevel: loop.broker.rootLogger.level, request)
         var response = DescribeConfigsResponse()

@@ -1,12 +1,12 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
 import Partitions
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 
 /// DescribeTopicPartitions (75): topics in pages, with their eligible leader replicas. Source: KIP-966.
-package final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
+final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
     private typealias TopicResult = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic
 
     /// Cached, so that a page does not sort all topics.
@@ -14,14 +14,14 @@ package final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
 
     private let loop: LoopEnvironment
 
-    package init(loop: LoopEnvironment) { self.loop = loop }
+    init(loop: LoopEnvironment) { self.loop = loop }
 
     /// `handle` checks each topic.
-    package static func accesses(of request: DescribeTopicPartitionsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: DescribeTopicPartitionsRequest, version: Int16) -> [Access] {
         []
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: DescribeTopicPartitionsRequest, _ error: ErrorCode, version: Int16
     ) -> DescribeTopicPartitionsResponse {
         // The response has no top-level error.
@@ -30,7 +30,7 @@ package final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
         return response
     }
 
-    package func handle(
+    func handle(
         _ request: DescribeTopicPartitionsRequest, _ reply: Reply<DescribeTopicPartitionsResponse>
     ) {
         let view = loop.view(for: reply.context)

@@ -1,21 +1,21 @@
-package import BrokerRuntime
+import BrokerRuntime
 import HashTreeCollections
-package import Messages
+import Messages
 import Metadata
 import Partitions
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 
 /// FindCoordinator (10). The first request creates the coordinator's topic. Source: KIP-699.
-package final class FindCoordinatorHandler: APIHandler {
+final class FindCoordinatorHandler: APIHandler {
     private let loop: LoopEnvironment
 
-    package init(loop: LoopEnvironment) { self.loop = loop }
+    init(loop: LoopEnvironment) { self.loop = loop }
 
     /// `route` checks each key.
-    package static func accesses(of request: FindCoordinatorRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: FindCoordinatorRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: FindCoordinatorRequest, with router: Router) -> Route<
+    static func route(_ request: FindCoordinatorRequest, with router: Router) -> Route<
         FindCoordinatorRequest
     > {
         guard router.hasAuthorizer, request.keyType == 0 || request.keyType == 1 else {
@@ -31,13 +31,13 @@ package final class FindCoordinatorHandler: APIHandler {
             request, items: \.coordinatorKeys, results: \.coordinators, .toBroker, destination: destination)
     }
 
-    package static func errorResponse(to request: FindCoordinatorRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: FindCoordinatorRequest, _ error: ErrorCode, version: Int16)
         -> FindCoordinatorResponse
     {
         response(to: request, version: version) { _, result in result.errorCode = error.rawValue }
     }
 
-    package func handle(_ request: FindCoordinatorRequest, _ reply: Reply<FindCoordinatorResponse>) {
+    func handle(_ request: FindCoordinatorRequest, _ reply: Reply<FindCoordinatorResponse>) {
         guard request.keyType == 0 || request.keyType == 1 else {
             return reply.send(
                 Self.response(to: request, version: reply.version) { _, result in

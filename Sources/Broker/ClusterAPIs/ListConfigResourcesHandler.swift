@@ -1,30 +1,20 @@
-package import BrokerRuntime
+import BrokerRuntime
 import HashTreeCollections
-package import Messages
+import Messages
 import Metadata
 import Partitions
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 
 /// ListConfigResources (74). Source: KIP-1142. Version 0 is the list of client metrics of KIP-714.
-package final class ListConfigResourcesHandler: AnyBrokerHandler {
-    private let loop: LoopEnvironment
+struct ListConfigResourcesHandler: AnyBrokerHandler {
+    let loop: LoopEnvironment
 
-    package init(loop: LoopEnvironment) { self.loop = loop }
-
-    package static func accesses(of request: ListConfigResourcesRequest, version: Int16) -> [Access] {
+    static func accesses(of request: ListConfigResourcesRequest, version: Int16) -> [Access] {
         [Access(.describeConfigs, .cluster)]
     }
 
-    package static func errorResponse(
-        to request: ListConfigResourcesRequest, _ error: ErrorCode, version: Int16
-    ) -> ListConfigResourcesResponse {
-        var response = ListConfigResourcesResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: ListConfigResourcesRequest, _ reply: Reply<ListConfigResourcesResponse>) {
+    func handle(_ request: ListConfigResourcesRequest, _ reply: Reply<ListConfigResourcesResponse>) {
         var kinds: [ConfigResource.Kind] = [.clientMetrics]
         if reply.version >= 1 {
             kinds =
@@ -62,3 +52,5 @@ package final class ListConfigResourcesHandler: AnyBrokerHandler {
         }
     }
 }
+
+extension ListConfigResourcesResponse: ErrorCodeResponse {}

@@ -1,14 +1,14 @@
-package import BrokerRuntime
+import BrokerRuntime
 import HashTreeCollections
-package import Messages
+import Messages
 import Metadata
 import Partitions
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 
 /// Metadata (3): the brokers, the topics and their leaders. May create the topics first. Source: KIP-430
 /// (authorized operations), KIP-516 (topic ids).
-package final class MetadataHandler: AnyBrokerHandler {
+final class MetadataHandler: AnyBrokerHandler {
     private static let permanentCreationErrors: [ErrorCode] = [
         .invalidTopicException, .invalidReplicationFactor, .invalidConfig, .topicAuthorizationFailed,
     ]
@@ -18,15 +18,15 @@ package final class MetadataHandler: AnyBrokerHandler {
     private let loop: LoopEnvironment
     private let failovers: FailoverWaits
 
-    package init(loop: LoopEnvironment) {
+    init(loop: LoopEnvironment) {
         self.loop = loop
         failovers = FailoverWaits(loop: loop)
     }
 
     /// `handle` checks each topic.
-    package static func accesses(of request: MetadataRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: MetadataRequest, version: Int16) -> [Access] { [] }
 
-    package static func errorResponse(to request: MetadataRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: MetadataRequest, _ error: ErrorCode, version: Int16)
         -> MetadataResponse
     {
         var response = MetadataResponse()
@@ -35,7 +35,7 @@ package final class MetadataHandler: AnyBrokerHandler {
         return response
     }
 
-    package func handle(_ request: MetadataRequest, _ reply: Reply<MetadataResponse>) {
+    func handle(_ request: MetadataRequest, _ reply: Reply<MetadataResponse>) {
         failovers.afterFailover(of: topicIDs(of: request, version: reply.context.version)) {
             [unowned self] outcome in
             // A stopping broker closes each connection right after its last response. If that is a Metadata

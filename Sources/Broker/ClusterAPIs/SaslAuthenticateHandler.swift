@@ -1,17 +1,15 @@
-package import BrokerRuntime
-package import Messages
-package import Requests
-package import Vocabulary
+import BrokerRuntime
+import Messages
+import Requests
+import Vocabulary
 
 /// SaslAuthenticate (36): carries one message of the SASL exchange (KIP-152).
-package final class SaslAuthenticateHandler: AnyBrokerHandler {
-    private let connections: ClientConnections
+struct SaslAuthenticateHandler: AnyBrokerHandler {
+    let connections: ClientConnections
 
-    package init(connections: ClientConnections) { self.connections = connections }
+    static func accesses(of request: SaslAuthenticateRequest, version: Int16) -> [Access] { [] }
 
-    package static func accesses(of request: SaslAuthenticateRequest, version: Int16) -> [Access] { [] }
-
-    package static func errorResponse(to request: SaslAuthenticateRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: SaslAuthenticateRequest, _ error: ErrorCode, version: Int16)
         -> SaslAuthenticateResponse
     {
         var response = SaslAuthenticateResponse()
@@ -20,7 +18,7 @@ package final class SaslAuthenticateHandler: AnyBrokerHandler {
         return response
     }
 
-    package func handle(_ request: SaslAuthenticateRequest, _ reply: Reply<SaslAuthenticateResponse>) {
+    func handle(_ request: SaslAuthenticateRequest, _ reply: Reply<SaslAuthenticateResponse>) {
         guard let connection = connections[reply.context.origin.connection] else {
             return reply.fail(.illegalSaslState)
         }

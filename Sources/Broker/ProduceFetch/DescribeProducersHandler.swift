@@ -1,21 +1,19 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CommitLog
-package import Messages
+import Messages
 import Metadata
 import Partitions
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 
 /// DescribeProducers (61): a partition's idempotent and transactional producers. Source: KIP-664.
-package final class DescribeProducersHandler: APIHandler {
-    private let loop: LoopEnvironment
-
-    package init(loop: LoopEnvironment) { self.loop = loop }
+struct DescribeProducersHandler: APIHandler {
+    let loop: LoopEnvironment
 
     /// `route` checks each topic.
-    package static func accesses(of request: DescribeProducersRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: DescribeProducersRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: DescribeProducersRequest, with router: Router) -> Route<
+    static func route(_ request: DescribeProducersRequest, with router: Router) -> Route<
         DescribeProducersRequest
     > {
         Route(
@@ -28,13 +26,13 @@ package final class DescribeProducersHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: DescribeProducersRequest, _ error: ErrorCode, version: Int16
     ) -> DescribeProducersResponse {
         response(to: request) { _, _, result in result.errorCode = error.rawValue }
     }
 
-    package func handle(_ request: DescribeProducersRequest, _ reply: Reply<DescribeProducersResponse>) {
+    func handle(_ request: DescribeProducersRequest, _ reply: Reply<DescribeProducersResponse>) {
         // This may wait for a write, or open a closed log.
         let topology = loop.topology
         let disks = request.topics.flatMap { topic in

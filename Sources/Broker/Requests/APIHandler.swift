@@ -5,7 +5,7 @@ package import Vocabulary
 package import Wire
 
 /// The handler of one API. Each loop that executes the API has its own instance.
-package protocol APIHandler: AnyObject, SendableMetatype {
+package protocol APIHandler: SendableMetatype {
     associatedtype Request: RequestMessage
     typealias Response = Request.Response
 
@@ -31,6 +31,19 @@ package protocol APIHandler: AnyObject, SendableMetatype {
     ) -> (
         (EncodedResponse) -> Void
     )?
+}
+
+/// A response that reports the failure of a whole request in its top-level error code alone.
+package protocol ErrorCodeResponse: ResponseMessage {
+    var errorCode: Int16 { get set }
+}
+
+extension APIHandler where Request.Response: ErrorCodeResponse {
+    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
+        var response = Response()
+        response.errorCode = error.rawValue
+        return response
+    }
 }
 
 /// An API that every broker can answer by itself.

@@ -1,30 +1,20 @@
-package import BrokerRuntime
+import BrokerRuntime
 import Consensus
-package import Messages
+import Messages
 import Peers
-package import Quorum
-package import Requests
-package import Vocabulary
+import Quorum
+import Requests
+import Vocabulary
 
 /// AddRaftVoter (80). Source: KIP-853.
-package final class AddRaftVoterHandler: AnyBrokerHandler {
-    private let quorum: QuorumMember
+struct AddRaftVoterHandler: AnyBrokerHandler {
+    let quorum: QuorumMember
 
-    package init(quorum: QuorumMember) { self.quorum = quorum }
-
-    package static func accesses(of request: AddRaftVoterRequest, version: Int16) -> [Access] {
+    static func accesses(of request: AddRaftVoterRequest, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    package static func errorResponse(to request: AddRaftVoterRequest, _ error: ErrorCode, version: Int16)
-        -> AddRaftVoterResponse
-    {
-        var response = AddRaftVoterResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: AddRaftVoterRequest, _ reply: Reply<AddRaftVoterResponse>) {
+    func handle(_ request: AddRaftVoterRequest, _ reply: Reply<AddRaftVoterResponse>) {
         func respond(_ result: QuorumReply) {
             var response = AddRaftVoterResponse()
             if case .refused(let code, let message) = result {
@@ -42,9 +32,11 @@ package final class AddRaftVoterHandler: AnyBrokerHandler {
 }
 
 extension AddRaftVoterHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: AddRaftVoterRequest, _ response: AddRaftVoterResponse, version: Int16
     ) -> [AdminChange] {
         [AdminChange(Access(.alter, .cluster), "add voter \(request.voterId)", error: response.errorCode)]
     }
 }
+
+extension AddRaftVoterResponse: ErrorCodeResponse {}

@@ -1,31 +1,21 @@
-package import BrokerRuntime
+import BrokerRuntime
 import Consensus
-package import Messages
+import Messages
 import Metadata
 import Peers
-package import Quorum
-package import Requests
-package import Vocabulary
+import Quorum
+import Requests
+import Vocabulary
 
 /// DescribeQuorum (55): the leader, the voters and their progress. Source: KIP-595, KIP-836, KIP-853.
-package final class DescribeQuorumHandler: AnyBrokerHandler {
-    private let quorum: QuorumMember
+struct DescribeQuorumHandler: AnyBrokerHandler {
+    let quorum: QuorumMember
 
-    package init(quorum: QuorumMember) { self.quorum = quorum }
-
-    package static func accesses(of request: DescribeQuorumRequest, version: Int16) -> [Access] {
+    static func accesses(of request: DescribeQuorumRequest, version: Int16) -> [Access] {
         [Access(.describe, .cluster)]
     }
 
-    package static func errorResponse(to request: DescribeQuorumRequest, _ error: ErrorCode, version: Int16)
-        -> DescribeQuorumResponse
-    {
-        var response = DescribeQuorumResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: DescribeQuorumRequest, _ reply: Reply<DescribeQuorumResponse>) {
+    func handle(_ request: DescribeQuorumRequest, _ reply: Reply<DescribeQuorumResponse>) {
         guard
             request.topics.allSatisfy({ $0.partitions.isEmpty || $0.topicName == TopicName.clusterMetadata }),
             request.topics.flatMap(\.partitions).map(\.partitionIndex) == [0]
@@ -101,3 +91,5 @@ package final class DescribeQuorumHandler: AnyBrokerHandler {
         return state
     }
 }
+
+extension DescribeQuorumResponse: ErrorCodeResponse {}

@@ -1,30 +1,20 @@
-package import BrokerRuntime
+import BrokerRuntime
 import Consensus
-package import Messages
+import Messages
 import Peers
-package import Quorum
-package import Requests
-package import Vocabulary
+import Quorum
+import Requests
+import Vocabulary
 
 /// RemoveRaftVoter (81). Source: KIP-853.
-package final class RemoveRaftVoterHandler: AnyBrokerHandler {
-    private let quorum: QuorumMember
+struct RemoveRaftVoterHandler: AnyBrokerHandler {
+    let quorum: QuorumMember
 
-    package init(quorum: QuorumMember) { self.quorum = quorum }
-
-    package static func accesses(of request: RemoveRaftVoterRequest, version: Int16) -> [Access] {
+    static func accesses(of request: RemoveRaftVoterRequest, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    package static func errorResponse(to request: RemoveRaftVoterRequest, _ error: ErrorCode, version: Int16)
-        -> RemoveRaftVoterResponse
-    {
-        var response = RemoveRaftVoterResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: RemoveRaftVoterRequest, _ reply: Reply<RemoveRaftVoterResponse>) {
+    func handle(_ request: RemoveRaftVoterRequest, _ reply: Reply<RemoveRaftVoterResponse>) {
         func respond(_ result: QuorumReply) {
             var response = RemoveRaftVoterResponse()
             if case .refused(let code, let message) = result {
@@ -40,9 +30,11 @@ package final class RemoveRaftVoterHandler: AnyBrokerHandler {
 }
 
 extension RemoveRaftVoterHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: RemoveRaftVoterRequest, _ response: RemoveRaftVoterResponse, version: Int16
     ) -> [AdminChange] {
         [AdminChange(Access(.alter, .cluster), "remove voter \(request.voterId)", error: response.errorCode)]
     }
 }
+
+extension RemoveRaftVoterResponse: ErrorCodeResponse {}

@@ -1,18 +1,18 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CommitLog
 import Configuration
-package import Messages
+import Messages
 import Metadata
 import Partitions
 import RemoteLog
 import RemoteReads
-package import Replication
-package import Requests
-package import Vocabulary
+import Replication
+import Requests
+import Vocabulary
 
 /// ListOffsets (2): where a partition starts, ends or reaches a timestamp. Source: KIP-79, KIP-405, KIP-734,
 /// KIP-1005, KIP-1023.
-package final class ListOffsetsHandler: APIHandler {
+final class ListOffsetsHandler: APIHandler {
     /// Asks any replica for its own log end offset.
     private static let debugReplicaID: Int32 = -2
 
@@ -25,17 +25,16 @@ package final class ListOffsetsHandler: APIHandler {
     private let connections: ClientConnections
     private let fsyncWaits: FsyncWaits
 
-    package init(loop: LoopEnvironment, connections: ClientConnections, writer: PartitionWriter) {
+    init(loop: LoopEnvironment, connections: ClientConnections, writer: PartitionWriter) {
         self.loop = loop
         self.connections = connections
         fsyncWaits = FsyncWaits(loop: loop, writer: writer)
     }
 
     /// `route` checks each topic.
-    package static func accesses(of request: ListOffsetsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: ListOffsetsRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: ListOffsetsRequest, with router: Router) -> Route<ListOffsetsRequest>
-    {
+    static func route(_ request: ListOffsetsRequest, with router: Router) -> Route<ListOffsetsRequest> {
         let forwarding = Forwarding.toLeader(waitMs: max(request.timeoutMs, PendingFsync.waitMaxMs))
         return Route(request, topics: \.topics, \.partitions, results: \.topics, \.partitions, forwarding) {
             topic in
@@ -57,7 +56,7 @@ package final class ListOffsetsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: ListOffsetsRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: ListOffsetsRequest, _ error: ErrorCode, version: Int16)
         -> ListOffsetsResponse
     {
         var response = ListOffsetsResponse()
@@ -74,7 +73,7 @@ package final class ListOffsetsHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: ListOffsetsRequest, _ reply: Reply<ListOffsetsResponse>) {
+    func handle(_ request: ListOffsetsRequest, _ reply: Reply<ListOffsetsResponse>) {
         let connection = connections[reply.context.origin.connection]
         let timeoutMs =
             request.timeoutMs > 0 ? min(request.timeoutMs, PendingFsync.waitMaxMs) : PendingFsync.waitMaxMs

@@ -1,25 +1,23 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CommitLog
-package import Messages
+import Messages
 import Metadata
 import Partitions
 import RemoteLog
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 
 /// OffsetForLeaderEpoch (23): where a leader epoch ends, so that a consumer can detect truncation. Source:
 /// KIP-101, KIP-279, KIP-320.
-package final class OffsetForLeaderEpochHandler: APIHandler {
+struct OffsetForLeaderEpochHandler: APIHandler {
     private static let remoteWaitMs: Int64 = 5000
 
-    private let loop: LoopEnvironment
-
-    package init(loop: LoopEnvironment) { self.loop = loop }
+    let loop: LoopEnvironment
 
     /// `route` checks each topic.
-    package static func accesses(of request: OffsetForLeaderEpochRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: OffsetForLeaderEpochRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: OffsetForLeaderEpochRequest, with router: Router) -> Route<
+    static func route(_ request: OffsetForLeaderEpochRequest, with router: Router) -> Route<
         OffsetForLeaderEpochRequest
     > {
         Route(request, topics: \.topics, \.partitions, results: \.topics, \.partitions, .toLeader(waitMs: 0))
@@ -30,14 +28,13 @@ package final class OffsetForLeaderEpochHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: OffsetForLeaderEpochRequest, _ error: ErrorCode, version: Int16
     ) -> OffsetForLeaderEpochResponse {
         response(to: request) { _, _ throws(ErrorCode) in throw error }
     }
 
-    package func handle(_ request: OffsetForLeaderEpochRequest, _ reply: Reply<OffsetForLeaderEpochResponse>)
-    {
+    func handle(_ request: OffsetForLeaderEpochRequest, _ reply: Reply<OffsetForLeaderEpochResponse>) {
         let topology = loop.topology
         let response = Self.response(to: request) { name, wanted throws(ErrorCode) in
             guard let partition = topology.topic(named: name)?.partition(wanted.partition) else {

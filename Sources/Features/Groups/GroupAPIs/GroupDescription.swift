@@ -7,7 +7,7 @@ package import Requests
 package import Vocabulary
 package import Wire
 
-/// One group in the response of a describe API that shows topics.
+/// One group in the response of a describe API.
 package protocol GroupDescription: Message {
     var groupId: String { get set }
     var errorCode: Int16 { get set }

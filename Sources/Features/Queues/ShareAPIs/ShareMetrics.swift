@@ -16,11 +16,6 @@ package struct QueueGauges: Equatable, Sendable {
     package var expired: Int64 = 0
     /// Milliseconds since the epoch.
     package var oldestWaitingTime: Int64?
-
-    package init(group: String, topic: String) {
-        self.group = group
-        self.topic = topic
-    }
 }
 
 /// What all loops of a broker share about share groups.

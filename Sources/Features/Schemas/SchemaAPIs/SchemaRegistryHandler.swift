@@ -1,19 +1,19 @@
-package import BrokerRuntime
+import BrokerRuntime
 import Client
 import Configuration
-package import Messages
+import Messages
 import Metadata
 import Partitions
-package import Requests
+import Requests
 import SchemaConfiguration
 import SchemaRegistry
-package import Vocabulary
+import Vocabulary
 
 /// SchemaRegistry (9006): one request of the registry's REST API, from its HTTP listener, the console or the CLI.
 ///
 /// The broker catches up and runs it on its own copy. A request that would change something goes to the leader.
-package final class SchemaRegistryHandler: AnyBrokerHandler {
-    package typealias Request = SchemaRegistryRequest
+final class SchemaRegistryHandler: AnyBrokerHandler {
+    typealias Request = SchemaRegistryRequest
 
     private static let retryMs: Int64 = 25
     private static let patienceMs: Int32 = 8000
@@ -24,20 +24,20 @@ package final class SchemaRegistryHandler: AnyBrokerHandler {
     private let shared: SharedSchemas
     private let topic: SchemaTopic
 
-    package init(loop: LoopEnvironment, connections: ClientConnections, peers: PeerConnections) {
+    init(loop: LoopEnvironment, connections: ClientConnections, peers: PeerConnections) {
         (self.loop, self.connections, self.peers) = (loop, connections, peers)
         (shared, topic) = (loop.registry.part(), SchemaTopic(loop: loop))
     }
 
-    package static func accesses(of request: Request, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = Response(RegistryOutcome(.unavailable(error.name)))
         response.errorCode = error.rawValue
         return response
     }
 
-    package func handle(_ request: Request, _ reply: Reply<Response>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let image = loop.topology.image
         guard loop.broker.config.servesSchemas || image.managesSchemas else {
             if reply.context.origin.kind == .peer { return reply.fail(.notCoordinator) }

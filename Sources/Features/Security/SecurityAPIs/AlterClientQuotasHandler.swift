@@ -1,25 +1,21 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// AlterClientQuotas (49). The changes of one entity succeed or fail together. Source: KIP-546, KIP-612.
-package final class AlterClientQuotasHandler: AnyBrokerHandler, AuditedHandler {
+struct AlterClientQuotasHandler: AnyBrokerHandler, AuditedHandler {
     private typealias Entry = AlterClientQuotasRequest.EntryData
 
-    private let changes: SecurityChanges
+    let changes: SecurityChanges
 
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        changes = SecurityChanges(loop: loop, controller: controller)
-    }
-
-    package static func accesses(of request: AlterClientQuotasRequest, version: Int16) -> [Access] {
+    static func accesses(of request: AlterClientQuotasRequest, version: Int16) -> [Access] {
         [Access(.alterConfigs, .cluster)]
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: AlterClientQuotasRequest, _ error: ErrorCode, version: Int16
     )
         -> AlterClientQuotasResponse
@@ -27,7 +23,7 @@ package final class AlterClientQuotasHandler: AnyBrokerHandler, AuditedHandler {
         response(to: request, request.entries.map { _ in MetadataError(error) })
     }
 
-    package static func changes(
+    static func changes(
         _ request: AlterClientQuotasRequest, _ response: AlterClientQuotasResponse, version: Int16
     ) -> [AdminChange] {
         if request.validateOnly { return [] }
@@ -41,7 +37,7 @@ package final class AlterClientQuotasHandler: AnyBrokerHandler, AuditedHandler {
         }
     }
 
-    package func handle(_ request: AlterClientQuotasRequest, _ reply: Reply<AlterClientQuotasResponse>) {
+    func handle(_ request: AlterClientQuotasRequest, _ reply: Reply<AlterClientQuotasResponse>) {
         var items = request.entries.map { entry in
             Result { () throws(MetadataError) in try Self.change(entry) }
         }

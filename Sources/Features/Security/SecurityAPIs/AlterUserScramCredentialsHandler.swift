@@ -1,36 +1,37 @@
+import BrokerCore
 import Authentication
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// AlterUserScramCredentials (51). The salted password, which is enough to log in, never leaves this handler: the
 /// controller gets only the keys derived from it. Source: KIP-554.
-package final class AlterUserScramCredentialsHandler: AnyBrokerHandler, AuditedHandler {
-    package typealias Request = AlterUserScramCredentialsRequest
+final class AlterUserScramCredentialsHandler: AnyBrokerHandler, AuditedHandler {
+    typealias Request = AlterUserScramCredentialsRequest
 
     private let changes: SecurityChanges
     /// This broker's own.
     private let logins: [SASLLogin]
 
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        changes = SecurityChanges(loop: loop, controller: controller)
-        logins = loop.broker.config.security.listeners.values.compactMap(\.login)
+    init(_ services: ControlServices) {
+        changes = SecurityChanges(services)
+        logins = services.loop.broker.config.security.listeners.values.compactMap(\.login)
     }
 
-    package static func accesses(of request: Request, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
         -> AlterUserScramCredentialsResponse
     {
         response(users(in: request).all.map { ($0.user, MetadataError(error)) })
     }
 
-    package static func changes(
+    static func changes(
         _ request: Request, _ response: AlterUserScramCredentialsResponse, version: Int16
     )
         -> [AdminChange]
@@ -46,7 +47,7 @@ package final class AlterUserScramCredentialsHandler: AnyBrokerHandler, AuditedH
             + request.upsertions.map { change("set", $0.name, $0.mechanism) }
     }
 
-    package func handle(_ request: Request, _ reply: Reply<AlterUserScramCredentialsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<AlterUserScramCredentialsResponse>) {
         let users = Self.users(in: request).all
         // Checked before any key is derived.
         do throws(MetadataError) {

@@ -1,29 +1,25 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// CreateAcls (30). Creating an ACL that exists succeeds. Source: KIP-140, KIP-290.
-package final class CreateAclsHandler: AnyBrokerHandler, AuditedHandler {
-    private let changes: SecurityChanges
+struct CreateAclsHandler: AnyBrokerHandler, AuditedHandler {
+    let changes: SecurityChanges
 
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        changes = SecurityChanges(loop: loop, controller: controller)
-    }
-
-    package static func accesses(of request: CreateAclsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: CreateAclsRequest, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    package static func errorResponse(to request: CreateAclsRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: CreateAclsRequest, _ error: ErrorCode, version: Int16)
         -> CreateAclsResponse
     {
         response(request.creations.map { _ in MetadataError(error) })
     }
 
-    package static func changes(_ request: CreateAclsRequest, _ response: CreateAclsResponse, version: Int16)
+    static func changes(_ request: CreateAclsRequest, _ response: CreateAclsResponse, version: Int16)
         -> [AdminChange]
     {
         zip(request.creations, response.results).map { creation, result in
@@ -32,7 +28,7 @@ package final class CreateAclsHandler: AnyBrokerHandler, AuditedHandler {
         }
     }
 
-    package func handle(_ request: CreateAclsRequest, _ reply: Reply<CreateAclsResponse>) {
+    func handle(_ request: CreateAclsRequest, _ reply: Reply<CreateAclsResponse>) {
         guard changes.loop.broker.config.authorizer != nil else {
             return reply.send(Self.response(request.creations.map { _ in MetadataError.noAuthorizer }))
         }

@@ -1,25 +1,21 @@
-package import BrokerRuntime
+import BrokerRuntime
 import Cryptography
-package import Messages
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// CreateDelegationToken (38). Source: KIP-48, KIP-373 (tokens for other users).
-package final class CreateDelegationTokenHandler: AnyBrokerHandler {
-    package typealias Request = CreateDelegationTokenRequest
+struct CreateDelegationTokenHandler: AnyBrokerHandler {
+    typealias Request = CreateDelegationTokenRequest
 
-    private let tokens: TokenService
-
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        tokens = TokenService(loop: loop, controller: controller)
-    }
+    let tokens: TokenService
 
     /// Whether a permission is needed depends on the sender, so `handle` checks it.
-    package static func accesses(of request: Request, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
         -> CreateDelegationTokenResponse
     {
         var response = CreateDelegationTokenResponse()
@@ -30,7 +26,7 @@ package final class CreateDelegationTokenHandler: AnyBrokerHandler {
         return response
     }
 
-    package func handle(_ request: Request, _ reply: Reply<CreateDelegationTokenResponse>) {
+    func handle(_ request: Request, _ reply: Reply<CreateDelegationTokenResponse>) {
         let requester = PrincipalParts(reply.context.origin.principal.name.text)
         var owner = requester
         if let name = request.ownerPrincipalName, !name.isEmpty {
@@ -86,7 +82,7 @@ package final class CreateDelegationTokenHandler: AnyBrokerHandler {
 }
 
 extension CreateDelegationTokenHandler: AuditedHandler {
-    package static func changes(_ request: Request, _ response: CreateDelegationTokenResponse, version: Int16)
+    static func changes(_ request: Request, _ response: CreateDelegationTokenResponse, version: Int16)
         -> [AdminChange]
     {
         let owner = PrincipalParts(type: response.principalType, name: response.principalName).text

@@ -1,33 +1,29 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// DeleteAcls (31). The controller applies the filters, so they also match ACLs that this broker has not seen yet.
 /// Source: KIP-140, KIP-290.
-package final class DeleteAclsHandler: AnyBrokerHandler, AuditedHandler {
+struct DeleteAclsHandler: AnyBrokerHandler, AuditedHandler {
     private typealias Match = DeleteAclsResponse.DeleteAclsMatchingAcl
 
-    private let changes: SecurityChanges
+    let changes: SecurityChanges
 
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        changes = SecurityChanges(loop: loop, controller: controller)
-    }
-
-    package static func accesses(of request: DeleteAclsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: DeleteAclsRequest, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    package static func errorResponse(to request: DeleteAclsRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: DeleteAclsRequest, _ error: ErrorCode, version: Int16)
         -> DeleteAclsResponse
     {
         response(request.filters.map { _ in .failure(MetadataError(error)) })
     }
 
     /// One entry for each deleted ACL, and for each filter that failed: it may still have taken effect.
-    package static func changes(_ request: DeleteAclsRequest, _ response: DeleteAclsResponse, version: Int16)
+    static func changes(_ request: DeleteAclsRequest, _ response: DeleteAclsResponse, version: Int16)
         -> [AdminChange]
     {
         let access = Access(.alter, .cluster)
@@ -41,7 +37,7 @@ package final class DeleteAclsHandler: AnyBrokerHandler, AuditedHandler {
         }
     }
 
-    package func handle(_ request: DeleteAclsRequest, _ reply: Reply<DeleteAclsResponse>) {
+    func handle(_ request: DeleteAclsRequest, _ reply: Reply<DeleteAclsResponse>) {
         guard changes.loop.broker.config.authorizer != nil else {
             return reply.send(Self.response(request.filters.map { _ in .failure(.noAuthorizer) }))
         }

@@ -1,27 +1,25 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// DescribeAcls (29). Source: KIP-140, KIP-290.
-package final class DescribeAclsHandler: AnyBrokerHandler {
-    private let loop: ControlEnvironment
+struct DescribeAclsHandler: AnyBrokerHandler {
+    let loop: ControlEnvironment
 
-    package init(loop: ControlEnvironment) { self.loop = loop }
-
-    package static func accesses(of request: DescribeAclsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: DescribeAclsRequest, version: Int16) -> [Access] {
         [Access(.describe, .cluster)]
     }
 
-    package static func errorResponse(to request: DescribeAclsRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: DescribeAclsRequest, _ error: ErrorCode, version: Int16)
         -> DescribeAclsResponse
     {
         response(MetadataError(error))
     }
 
-    package func handle(_ request: DescribeAclsRequest, _ reply: Reply<DescribeAclsResponse>) {
+    func handle(_ request: DescribeAclsRequest, _ reply: Reply<DescribeAclsResponse>) {
         do throws(MetadataError) {
             guard loop.broker.config.authorizer != nil else {
                 throw MetadataError(.securityDisabled, "No Authorizer is configured on the broker")

@@ -1,21 +1,19 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// DescribeClientQuotas (48). Source: KIP-546, KIP-612.
-package final class DescribeClientQuotasHandler: AnyBrokerHandler {
-    private let loop: ControlEnvironment
+struct DescribeClientQuotasHandler: AnyBrokerHandler {
+    let loop: ControlEnvironment
 
-    package init(loop: ControlEnvironment) { self.loop = loop }
-
-    package static func accesses(of request: DescribeClientQuotasRequest, version: Int16) -> [Access] {
+    static func accesses(of request: DescribeClientQuotasRequest, version: Int16) -> [Access] {
         [Access(.describeConfigs, .cluster)]
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: DescribeClientQuotasRequest, _ error: ErrorCode, version: Int16
     )
         -> DescribeClientQuotasResponse
@@ -23,8 +21,7 @@ package final class DescribeClientQuotasHandler: AnyBrokerHandler {
         response(MetadataError(error))
     }
 
-    package func handle(_ request: DescribeClientQuotasRequest, _ reply: Reply<DescribeClientQuotasResponse>)
-    {
+    func handle(_ request: DescribeClientQuotasRequest, _ reply: Reply<DescribeClientQuotasResponse>) {
         do throws(MetadataError) {
             try loop.image.require(.security)
             let filter = try QuotaFilter(request)

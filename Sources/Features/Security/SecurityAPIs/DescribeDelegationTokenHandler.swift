@@ -1,33 +1,21 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// DescribeDelegationToken (41). The response holds each token's HMAC, so seeing a token is as good as owning it.
 /// Source: KIP-48, KIP-373.
-package final class DescribeDelegationTokenHandler: AnyBrokerHandler {
-    package typealias Request = DescribeDelegationTokenRequest
+struct DescribeDelegationTokenHandler: AnyBrokerHandler {
+    typealias Request = DescribeDelegationTokenRequest
 
-    private let tokens: TokenService
-
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        tokens = TokenService(loop: loop, controller: controller)
-    }
+    let tokens: TokenService
 
     /// `handle` leaves out the tokens that the sender may not see.
-    package static func accesses(of request: Request, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
-        -> DescribeDelegationTokenResponse
-    {
-        var response = DescribeDelegationTokenResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: Request, _ reply: Reply<DescribeDelegationTokenResponse>) {
+    func handle(_ request: Request, _ reply: Reply<DescribeDelegationTokenResponse>) {
         let origin = reply.context.origin
         if let error = tokens.refusal(for: origin) { return reply.fail(error) }
         let named = request.owners.map { owners in
@@ -69,3 +57,5 @@ package final class DescribeDelegationTokenHandler: AnyBrokerHandler {
         return entry
     }
 }
+
+extension DescribeDelegationTokenResponse: ErrorCodeResponse {}

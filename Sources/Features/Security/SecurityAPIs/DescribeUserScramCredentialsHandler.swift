@@ -1,30 +1,28 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// DescribeUserScramCredentials (50): mechanisms and iteration counts, never salts or keys. Source: KIP-554.
-package final class DescribeUserScramCredentialsHandler: AnyBrokerHandler {
-    package typealias Request = DescribeUserScramCredentialsRequest
+struct DescribeUserScramCredentialsHandler: AnyBrokerHandler {
+    typealias Request = DescribeUserScramCredentialsRequest
     private typealias UserResult = DescribeUserScramCredentialsResponse.DescribeUserScramCredentialsResult
 
-    private let loop: ControlEnvironment
+    let loop: ControlEnvironment
 
-    package init(loop: ControlEnvironment) { self.loop = loop }
-
-    package static func accesses(of request: Request, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.describe, .cluster)]
     }
 
-    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
         -> DescribeUserScramCredentialsResponse
     {
         response(to: request, MetadataError(error))
     }
 
-    package func handle(_ request: Request, _ reply: Reply<DescribeUserScramCredentialsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<DescribeUserScramCredentialsResponse>) {
         do throws(MetadataError) { try loop.image.require(.security) } catch {
             return reply.send(Self.response(to: request, error))
         }

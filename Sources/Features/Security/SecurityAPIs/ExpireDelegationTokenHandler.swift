@@ -1,30 +1,26 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// ExpireDelegationToken (40): sets a token's expiry time, or with a negative period deletes it. Source: KIP-48.
-package final class ExpireDelegationTokenHandler: AnyBrokerHandler {
-    package typealias Request = ExpireDelegationTokenRequest
+struct ExpireDelegationTokenHandler: AnyBrokerHandler {
+    typealias Request = ExpireDelegationTokenRequest
 
-    private let tokens: TokenService
-
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        tokens = TokenService(loop: loop, controller: controller)
-    }
+    let tokens: TokenService
 
     /// ACLs do not apply. The controller checks that the sender is the owner or a renewer.
-    package static func accesses(of request: Request, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
         -> ExpireDelegationTokenResponse
     {
         response(error, expiresAtMs: TokenService.noTime)
     }
 
-    package func handle(_ request: Request, _ reply: Reply<ExpireDelegationTokenResponse>) {
+    func handle(_ request: Request, _ reply: Reply<ExpireDelegationTokenResponse>) {
         // Unlike in Kafka, a super user can revoke any token, such as that of a deleted user.
         let revokes =
             request.expiryTimePeriodMs < 0

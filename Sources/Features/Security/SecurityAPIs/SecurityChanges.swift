@@ -1,3 +1,4 @@
+import BrokerCore
 import BrokerRuntime
 import Metadata
 import Replicas
@@ -12,6 +13,8 @@ extension MetadataError {
 struct SecurityChanges {
     let loop: ControlEnvironment
     let controller: ControllerClient
+
+    init(_ services: ControlServices) { (loop, controller) = (services.loop, services.controller) }
 
     func submit(
         _ command: SecurityCommand, completion: @escaping (Result<SecurityReply, MetadataError>) -> Void

@@ -9,16 +9,16 @@ package struct SecurityFeature: Feature {
     package static var apis: [API] {
         [
             .control { DescribeAclsHandler(loop: $0.loop) },
-            .control { CreateAclsHandler(loop: $0.loop, controller: $0.controller) },
-            .control { DeleteAclsHandler(loop: $0.loop, controller: $0.controller) },
+            .control { CreateAclsHandler(changes: SecurityChanges($0)) },
+            .control { DeleteAclsHandler(changes: SecurityChanges($0)) },
             .control { DescribeClientQuotasHandler(loop: $0.loop) },
-            .control { AlterClientQuotasHandler(loop: $0.loop, controller: $0.controller) },
+            .control { AlterClientQuotasHandler(changes: SecurityChanges($0)) },
             .control { DescribeUserScramCredentialsHandler(loop: $0.loop) },
-            .control { AlterUserScramCredentialsHandler(loop: $0.loop, controller: $0.controller) },
-            .control { CreateDelegationTokenHandler(loop: $0.loop, controller: $0.controller) },
-            .control { RenewDelegationTokenHandler(loop: $0.loop, controller: $0.controller) },
-            .control { ExpireDelegationTokenHandler(loop: $0.loop, controller: $0.controller) },
-            .control { DescribeDelegationTokenHandler(loop: $0.loop, controller: $0.controller) },
+            .control { AlterUserScramCredentialsHandler($0) },
+            .control { CreateDelegationTokenHandler(tokens: TokenService($0)) },
+            .control { RenewDelegationTokenHandler(tokens: TokenService($0)) },
+            .control { ExpireDelegationTokenHandler(tokens: TokenService($0)) },
+            .control { DescribeDelegationTokenHandler(tokens: TokenService($0)) },
         ]
     }
 

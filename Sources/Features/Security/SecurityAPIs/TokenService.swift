@@ -1,3 +1,4 @@
+import BrokerCore
 import Authentication
 import BrokerRuntime
 import Metadata
@@ -19,9 +20,9 @@ final class TokenService {
     private var indexedGeneration: Int = 0
     private var nextWarning: Instant = Instant(nanoseconds: 0)
 
-    init(loop: ControlEnvironment, controller: ControllerClient) {
-        self.loop = loop
-        changes = SecurityChanges(loop: loop, controller: controller)
+    init(_ services: ControlServices) {
+        loop = services.loop
+        changes = SecurityChanges(services)
     }
 
     /// A token must not be able to create or extend tokens, or it would never expire.

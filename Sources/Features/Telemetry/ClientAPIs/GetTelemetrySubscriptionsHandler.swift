@@ -1,33 +1,20 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Records
-package import Requests
+import Requests
 import Telemetry
-package import Vocabulary
+import Vocabulary
 
 /// GetTelemetrySubscriptions (71): tells a client which metrics to push, and how often. Source: KIP-714.
-package final class GetTelemetrySubscriptionsHandler: AnyBrokerHandler {
-    private let loop: LoopEnvironment
-    private let sessions: TelemetrySessions
+struct GetTelemetrySubscriptionsHandler: AnyBrokerHandler {
+    let loop: LoopEnvironment
+    let sessions: TelemetrySessions
 
-    package init(loop: LoopEnvironment, sessions: TelemetrySessions) {
-        self.loop = loop
-        self.sessions = sessions
-    }
-
-    package static func accesses(of request: GetTelemetrySubscriptionsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: GetTelemetrySubscriptionsRequest, version: Int16) -> [Access] {
         []
     }
 
-    package static func errorResponse(
-        to request: GetTelemetrySubscriptionsRequest, _ error: ErrorCode, version: Int16
-    ) -> GetTelemetrySubscriptionsResponse {
-        var response = GetTelemetrySubscriptionsResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(
+    func handle(
         _ request: GetTelemetrySubscriptionsRequest, _ reply: Reply<GetTelemetrySubscriptionsResponse>
     ) {
         let id = request.clientInstanceId == .zero ? UUID128(using: &loop.random) : request.clientInstanceId
@@ -48,3 +35,5 @@ package final class GetTelemetrySubscriptionsHandler: AnyBrokerHandler {
         reply.send(response)
     }
 }
+
+extension GetTelemetrySubscriptionsResponse: ErrorCodeResponse {}

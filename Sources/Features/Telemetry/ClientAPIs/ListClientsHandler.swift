@@ -1,27 +1,26 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
 import Partitions
-package import Requests
+import Requests
 import Telemetry
-package import Vocabulary
+import Vocabulary
 
 /// ListClients (9008, Needletail's own): the clients that are connected to one broker. Each loop lists its own.
-package final class ListClientsHandler: APIHandler {
+final class ListClientsHandler: APIHandler {
     private let loop: LoopEnvironment
     private let connections: ClientConnections
 
-    package init(loop: LoopEnvironment, connections: ClientConnections) {
+    init(loop: LoopEnvironment, connections: ClientConnections) {
         self.loop = loop
         self.connections = connections
     }
 
-    package static func accesses(of request: ListClientsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: ListClientsRequest, version: Int16) -> [Access] {
         [Access(.describe, .cluster)]
     }
 
-    package static func route(_ request: ListClientsRequest, with router: Router) -> Route<ListClientsRequest>
-    {
+    static func route(_ request: ListClientsRequest, with router: Router) -> Route<ListClientsRequest> {
         guard let broker = router.intendedBroker else { return Route(rejecting: .brokerNotAvailable) }
         guard broker == .here else {
             let mayForward = router.topology.image.metadataVersion >= .clientTelemetry
@@ -38,15 +37,7 @@ package final class ListClientsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: ListClientsRequest, _ error: ErrorCode, version: Int16)
-        -> ListClientsResponse
-    {
-        var response = ListClientsResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: ListClientsRequest, _ reply: Reply<ListClientsResponse>) {
+    func handle(_ request: ListClientsRequest, _ reply: Reply<ListClientsResponse>) {
         var list = ClientList()
         for connection in connections.all where Self.isListed(connection) { list.add(describe(connection)) }
         reply.send(list.response(clientsMax: Self.clientsMax(request)))
@@ -84,3 +75,5 @@ package final class ListClientsHandler: APIHandler {
         return client
     }
 }
+
+extension ListClientsResponse: ErrorCodeResponse {}

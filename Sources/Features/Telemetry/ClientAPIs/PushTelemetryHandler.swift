@@ -1,32 +1,24 @@
-package import BrokerRuntime
-package import Messages
-package import Requests
+import BrokerRuntime
+import Messages
+import Requests
 import Telemetry
-package import Vocabulary
+import Vocabulary
 
 /// PushTelemetry (72): keeps a client's metrics for `/metrics`. Source: KIP-714.
-package final class PushTelemetryHandler: AnyBrokerHandler {
+final class PushTelemetryHandler: AnyBrokerHandler {
     private let loop: LoopEnvironment
     private let sessions: TelemetrySessions
     private var rejectionLine: RepeatedLine = RepeatedLine()
     private var dropLine: RepeatedLine = RepeatedLine()
 
-    package init(loop: LoopEnvironment, sessions: TelemetrySessions) {
+    init(loop: LoopEnvironment, sessions: TelemetrySessions) {
         self.loop = loop
         self.sessions = sessions
     }
 
-    package static func accesses(of request: PushTelemetryRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: PushTelemetryRequest, version: Int16) -> [Access] { [] }
 
-    package static func errorResponse(to request: PushTelemetryRequest, _ error: ErrorCode, version: Int16)
-        -> PushTelemetryResponse
-    {
-        var response = PushTelemetryResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: PushTelemetryRequest, _ reply: Reply<PushTelemetryResponse>) {
+    func handle(_ request: PushTelemetryRequest, _ reply: Reply<PushTelemetryResponse>) {
         let id = request.clientInstanceId
         guard id != .zero, id != .metadataTopic,
             let (session, connection) = sessions.session(of: id, reply.context)
@@ -92,3 +84,5 @@ private final class Decoding: Work, @unchecked Sendable {
         return false
     }
 }
+
+extension PushTelemetryResponse: ErrorCodeResponse {}

@@ -1,28 +1,26 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
 import Groups
 package import Messages
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 
 /// ConsumerGroupDescribe (69): groups of the consumer protocol (KIP-848).
-package final class ConsumerGroupDescribeHandler: APIHandler {
+struct ConsumerGroupDescribeHandler: APIHandler {
     private typealias Described = ConsumerGroupDescribeResponse.DescribedGroup
 
-    private let groups: GroupCoordinator
-
-    package init(groups: GroupCoordinator) { self.groups = groups }
+    let groups: GroupCoordinator
 
     /// `route` checks each group.
-    package static func accesses(of request: ConsumerGroupDescribeRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: ConsumerGroupDescribeRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: ConsumerGroupDescribeRequest, with router: Router) -> Route<
+    static func route(_ request: ConsumerGroupDescribeRequest, with router: Router) -> Route<
         ConsumerGroupDescribeRequest
     > {
         Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: ConsumerGroupDescribeRequest, _ error: ErrorCode, version: Int16
     ) -> ConsumerGroupDescribeResponse {
         var response = ConsumerGroupDescribeResponse()
@@ -30,7 +28,7 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
         return response
     }
 
-    package func handle(
+    func handle(
         _ request: ConsumerGroupDescribeRequest, _ reply: Reply<ConsumerGroupDescribeResponse>
     ) {
         guard groups.supportsConsumerProtocol else { return reply.fail(.unsupportedVersion) }

@@ -1,29 +1,27 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
 import Coordinators
 import Groups
-package import Messages
-package import Requests
-package import Vocabulary
+import Messages
+import Requests
+import Vocabulary
 
 /// ConsumerGroupHeartbeat (68): joins, keeps and leaves a group of the consumer protocol (KIP-848).
-package final class ConsumerGroupHeartbeatHandler: APIHandler {
-    private let groups: GroupCoordinator
+struct ConsumerGroupHeartbeatHandler: APIHandler {
+    let groups: GroupCoordinator
 
-    package init(groups: GroupCoordinator) { self.groups = groups }
-
-    package static func accesses(of request: ConsumerGroupHeartbeatRequest, version: Int16) -> [Access] {
+    static func accesses(of request: ConsumerGroupHeartbeatRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
             + (request.subscribedTopicNames ?? []).map { Access(.describe, topic: $0) }
     }
 
-    package static func route(_ request: ConsumerGroupHeartbeatRequest, with router: Router) -> Route<
+    static func route(_ request: ConsumerGroupHeartbeatRequest, with router: Router) -> Route<
         ConsumerGroupHeartbeatRequest
     > {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: ConsumerGroupHeartbeatRequest, _ error: ErrorCode, version: Int16
     ) -> ConsumerGroupHeartbeatResponse {
         var response = ConsumerGroupHeartbeatResponse()
@@ -36,7 +34,7 @@ package final class ConsumerGroupHeartbeatHandler: APIHandler {
         return response
     }
 
-    package func handle(
+    func handle(
         _ request: ConsumerGroupHeartbeatRequest, _ reply: Reply<ConsumerGroupHeartbeatResponse>
     ) {
         guard groups.supportsConsumerProtocol else { return reply.fail(.unsupportedVersion) }

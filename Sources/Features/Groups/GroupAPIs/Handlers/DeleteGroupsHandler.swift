@@ -1,8 +1,8 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
 import Groups
-package import Messages
-package import Requests
+import Messages
+import Requests
 package import Vocabulary
 
 /// Deletes a share group together with its state at the share coordinator.
@@ -11,19 +11,19 @@ package protocol ShareGroupDeleter: AnyObject {
 }
 
 /// DeleteGroups (42). Source: KIP-229.
-package final class DeleteGroupsHandler: APIHandler {
+final class DeleteGroupsHandler: APIHandler {
     private let groups: GroupCoordinator
     private let shares: any ShareGroupDeleter
 
-    package init(groups: GroupCoordinator, shares: any ShareGroupDeleter) {
+    init(groups: GroupCoordinator, shares: any ShareGroupDeleter) {
         self.groups = groups
         self.shares = shares
     }
 
     /// `route` checks each group.
-    package static func accesses(of request: DeleteGroupsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: DeleteGroupsRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: DeleteGroupsRequest, with router: Router) -> Route<
+    static func route(_ request: DeleteGroupsRequest, with router: Router) -> Route<
         DeleteGroupsRequest
     > {
         var request = request
@@ -33,7 +33,7 @@ package final class DeleteGroupsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: DeleteGroupsRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: DeleteGroupsRequest, _ error: ErrorCode, version: Int16)
         -> DeleteGroupsResponse
     {
         var response = DeleteGroupsResponse()
@@ -41,7 +41,7 @@ package final class DeleteGroupsHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: DeleteGroupsRequest, _ reply: Reply<DeleteGroupsResponse>) {
+    func handle(_ request: DeleteGroupsRequest, _ reply: Reply<DeleteGroupsResponse>) {
         var dependencies: [ShardState] = []
         var shareGroups: Set<ExactText> = []
         var response = DeleteGroupsResponse()
@@ -80,7 +80,7 @@ package final class DeleteGroupsHandler: APIHandler {
 }
 
 extension DeleteGroupsHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: DeleteGroupsRequest, _ response: DeleteGroupsResponse, version: Int16
     ) -> [AdminChange] {
         response.results.map {

@@ -1,55 +1,42 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
 import Groups
-package import Messages
-package import Requests
-package import Vocabulary
+import Messages
+import Requests
+import Vocabulary
 
 /// DescribeGroups (15): groups of the classic protocol.
-package final class DescribeGroupsHandler: APIHandler {
-    private let groups: GroupCoordinator
+struct DescribeGroupsHandler: APIHandler {
+    private typealias Described = DescribeGroupsResponse.DescribedGroup
 
-    package init(groups: GroupCoordinator) { self.groups = groups }
+    let groups: GroupCoordinator
 
     /// `route` checks each group.
-    package static func accesses(of request: DescribeGroupsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: DescribeGroupsRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: DescribeGroupsRequest, with router: Router) -> Route<
+    static func route(_ request: DescribeGroupsRequest, with router: Router) -> Route<
         DescribeGroupsRequest
     > {
-        var request = request
-        request.groups = request.groups.uniqued { $0 }
-        let version = router.version
-        return Route(request, items: \.groups, results: \.groups, .toCoordinator) {
-            router.denial(of: Access(.describe, group: $0)) ?? router.coordinator(.group, of: $0)
-        }
-        .afterMerge { response in
-            var budget = DescriptionBudget()
-            response.groups = response.groups.map { group in
-                budget.isSpent
-                    ? failure(of: group.groupId, DescriptionBudget.error)
-                    : budget.charge(group, version: version)
-            }
-        }
+        Described.route(request, ids: \.groups, groups: \.groups, with: router)
     }
 
-    package static func errorResponse(to request: DescribeGroupsRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: DescribeGroupsRequest, _ error: ErrorCode, version: Int16)
         -> DescribeGroupsResponse
     {
         var response = DescribeGroupsResponse()
-        response.groups = request.groups.uniqued { $0 }.map { failure(of: $0, error) }
+        response.groups = request.groups.uniqued { $0 }.map { Described(of: $0, error) }
         return response
     }
 
-    package func handle(_ request: DescribeGroupsRequest, _ reply: Reply<DescribeGroupsResponse>) {
+    func handle(_ request: DescribeGroupsRequest, _ reply: Reply<DescribeGroupsResponse>) {
         let permissions = groups.permissions(for: reply.context)
         var dependencies: [ShardState] = []
         var budget = DescriptionBudget()
         var response = DescribeGroupsResponse()
         response.groups = request.groups.uniqued { $0 }.map { group in
-            if budget.isSpent { return Self.failure(of: group, DescriptionBudget.error) }
+            if budget.isSpent { return Described(of: group, DescriptionBudget.error) }
             switch groups.runtime.shard(for: group, writes: false) {
-            case .failure(let error): return Self.failure(of: group, error)
+            case .failure(let error): return Described(of: group, error)
             case .success(let shard):
                 dependencies.append(shard.state(of: group))
                 var described = shard.machine.describe(group, version: reply.version)
@@ -70,11 +57,9 @@ package final class DescribeGroupsHandler: APIHandler {
         }
         groups.runtime.respond(reply, response, after: dependencies)
     }
+}
 
-    private static func failure(of group: String, _ error: ErrorCode) -> DescribeGroupsResponse.DescribedGroup
-    {
-        var result = DescribeGroupsResponse.DescribedGroup()
-        (result.groupId, result.errorCode) = (group, error.rawValue)
-        return result
-    }
+extension DescribeGroupsResponse.DescribedGroup: GroupDescription {
+    /// The subscriptions of the classic protocol are opaque.
+    package var topicNames: [String] { [] }
 }

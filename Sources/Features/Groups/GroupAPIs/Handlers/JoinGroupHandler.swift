@@ -1,26 +1,24 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
 import Groups
-package import Messages
-package import Requests
-package import Vocabulary
+import Messages
+import Requests
+import Vocabulary
 
 /// JoinGroup (11), of the classic protocol.
-package final class JoinGroupHandler: APIHandler {
-    private let groups: GroupCoordinator
+struct JoinGroupHandler: APIHandler {
+    let groups: GroupCoordinator
 
-    package init(groups: GroupCoordinator) { self.groups = groups }
-
-    package static func accesses(of request: JoinGroupRequest, version: Int16) -> [Access] {
+    static func accesses(of request: JoinGroupRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
     }
 
-    package static func route(_ request: JoinGroupRequest, with router: Router) -> Route<JoinGroupRequest> {
+    static func route(_ request: JoinGroupRequest, with router: Router) -> Route<JoinGroupRequest> {
         // The wait lasts up to the longest rebalance timeout in the group, which only the coordinator knows.
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator(waitMs: .max))
     }
 
-    package static func errorResponse(to request: JoinGroupRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: JoinGroupRequest, _ error: ErrorCode, version: Int16)
         -> JoinGroupResponse
     {
         var response = JoinGroupResponse()
@@ -29,7 +27,7 @@ package final class JoinGroupHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: JoinGroupRequest, _ reply: Reply<JoinGroupResponse>) {
+    func handle(_ request: JoinGroupRequest, _ reply: Reply<JoinGroupResponse>) {
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         groups.runtime.withShard(for: request.groupId, writes: true, request, reply) {
             [unowned groups] shard in

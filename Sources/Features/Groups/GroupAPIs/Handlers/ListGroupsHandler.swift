@@ -1,20 +1,18 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
 import Groups
-package import Messages
-package import Requests
-package import Vocabulary
+import Messages
+import Requests
+import Vocabulary
 
 /// ListGroups (16). Each loop lists its own shards. Source: KIP-518 (states), KIP-848 (types).
-package final class ListGroupsHandler: APIHandler {
-    private let groups: GroupCoordinator
-
-    package init(groups: GroupCoordinator) { self.groups = groups }
+struct ListGroupsHandler: APIHandler {
+    let groups: GroupCoordinator
 
     /// `handle` filters the groups.
-    package static func accesses(of request: ListGroupsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: ListGroupsRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: ListGroupsRequest, with router: Router) -> Route<ListGroupsRequest> {
+    static func route(_ request: ListGroupsRequest, with router: Router) -> Route<ListGroupsRequest> {
         Route(parts: router.allCoordinators(.group).map { ($0, request) }, .toCoordinator) { merged, part in
             if merged.errorCode == 0 { merged.errorCode = part.errorCode }
             merged.groups += part.groups
@@ -25,15 +23,7 @@ package final class ListGroupsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: ListGroupsRequest, _ error: ErrorCode, version: Int16)
-        -> ListGroupsResponse
-    {
-        var response = ListGroupsResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: ListGroupsRequest, _ reply: Reply<ListGroupsResponse>) {
+    func handle(_ request: ListGroupsRequest, _ reply: Reply<ListGroupsResponse>) {
         let states = Set(request.statesFilter.map { $0.lowercased() })
         let types = Set(request.typesFilter.map { $0.lowercased() })
         let (shards, isComplete) = groups.runtime.loadedShards()
@@ -59,3 +49,5 @@ package final class ListGroupsHandler: APIHandler {
         first.groupId.exact < second.groupId.exact
     }
 }
+
+extension ListGroupsResponse: ErrorCodeResponse {}

@@ -1,21 +1,19 @@
-package import BrokerRuntime
+import BrokerRuntime
 import Groups
-package import Messages
-package import Requests
-package import Vocabulary
+import Messages
+import Requests
+import Vocabulary
 
 /// OffsetCommit (8). Unlike the other group APIs, it accepts the empty group id.
-package final class OffsetCommitHandler: APIHandler {
-    private let groups: GroupCoordinator
-
-    package init(groups: GroupCoordinator) { self.groups = groups }
+struct OffsetCommitHandler: APIHandler {
+    let groups: GroupCoordinator
 
     /// `route` checks each topic.
-    package static func accesses(of request: OffsetCommitRequest, version: Int16) -> [Access] {
+    static func accesses(of request: OffsetCommitRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
     }
 
-    package static func route(_ request: OffsetCommitRequest, with router: Router) -> Route<
+    static func route(_ request: OffsetCommitRequest, with router: Router) -> Route<
         OffsetCommitRequest
     > {
         let coordinator = router.coordinator(.group, of: request.groupId)
@@ -30,7 +28,7 @@ package final class OffsetCommitHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: OffsetCommitRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: OffsetCommitRequest, _ error: ErrorCode, version: Int16)
         -> OffsetCommitResponse
     {
         var response = OffsetCommitResponse()
@@ -47,7 +45,7 @@ package final class OffsetCommitHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: OffsetCommitRequest, _ reply: Reply<OffsetCommitResponse>) {
+    func handle(_ request: OffsetCommitRequest, _ reply: Reply<OffsetCommitResponse>) {
         groups.update(request.groupId, request, reply) { $0.commit(request, version: reply.version) }
     }
 }

@@ -1,35 +1,25 @@
-package import BrokerRuntime
+import BrokerRuntime
 import Groups
-package import Messages
-package import Requests
-package import Vocabulary
+import Messages
+import Requests
+import Vocabulary
 
 /// OffsetDelete (47). Source: KIP-496.
-package final class OffsetDeleteHandler: APIHandler {
-    private let groups: GroupCoordinator
-
-    package init(groups: GroupCoordinator) { self.groups = groups }
+struct OffsetDeleteHandler: APIHandler {
+    let groups: GroupCoordinator
 
     /// `handle` checks each topic.
-    package static func accesses(of request: OffsetDeleteRequest, version: Int16) -> [Access] {
+    static func accesses(of request: OffsetDeleteRequest, version: Int16) -> [Access] {
         [Access(.delete, group: request.groupId)]
     }
 
-    package static func route(_ request: OffsetDeleteRequest, with router: Router) -> Route<
+    static func route(_ request: OffsetDeleteRequest, with router: Router) -> Route<
         OffsetDeleteRequest
     > {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    package static func errorResponse(to request: OffsetDeleteRequest, _ error: ErrorCode, version: Int16)
-        -> OffsetDeleteResponse
-    {
-        var response = OffsetDeleteResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: OffsetDeleteRequest, _ reply: Reply<OffsetDeleteResponse>) {
+    func handle(_ request: OffsetDeleteRequest, _ reply: Reply<OffsetDeleteResponse>) {
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         let permissions = groups.permissions(for: reply.context)
         var allowed = request
@@ -55,7 +45,7 @@ package final class OffsetDeleteHandler: APIHandler {
 }
 
 extension OffsetDeleteHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: OffsetDeleteRequest, _ response: OffsetDeleteResponse, version: Int16
     ) -> [AdminChange] {
         let access = Access(.delete, group: request.groupId)
@@ -71,3 +61,5 @@ extension OffsetDeleteHandler: AuditedHandler {
         }
     }
 }
+
+extension OffsetDeleteResponse: ErrorCodeResponse {}

@@ -1,23 +1,22 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
 import Groups
-package import Messages
-package import Requests
-package import Vocabulary
+import Messages
+import Requests
+import Vocabulary
 
 /// OffsetFetch (9). From version 8, a request can name several groups (KIP-709).
-package final class OffsetFetchHandler: APIHandler {
+final class OffsetFetchHandler: APIHandler {
     private let groups: GroupCoordinator
 
-    package init(groups: GroupCoordinator) { self.groups = groups }
+    init(groups: GroupCoordinator) { self.groups = groups }
 
     /// From version 8, `route` checks each group. `handle` checks the topics.
-    package static func accesses(of request: OffsetFetchRequest, version: Int16) -> [Access] {
+    static func accesses(of request: OffsetFetchRequest, version: Int16) -> [Access] {
         version >= 8 ? [] : [Access(.describe, group: request.groupId)]
     }
 
-    package static func route(_ request: OffsetFetchRequest, with router: Router) -> Route<OffsetFetchRequest>
-    {
+    static func route(_ request: OffsetFetchRequest, with router: Router) -> Route<OffsetFetchRequest> {
         guard router.version >= 8 else {
             return Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
         }
@@ -27,7 +26,7 @@ package final class OffsetFetchHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: OffsetFetchRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: OffsetFetchRequest, _ error: ErrorCode, version: Int16)
         -> OffsetFetchResponse
     {
         var response = OffsetFetchResponse()
@@ -52,7 +51,7 @@ package final class OffsetFetchHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: OffsetFetchRequest, _ reply: Reply<OffsetFetchResponse>) {
+    func handle(_ request: OffsetFetchRequest, _ reply: Reply<OffsetFetchResponse>) {
         let runtime = groups.runtime
         let asked = Self.groups(in: request, version: reply.version)
         let shards = asked.map { runtime.shard(for: $0.groupId, writes: false) }

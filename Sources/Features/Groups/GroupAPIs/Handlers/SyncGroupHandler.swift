@@ -1,34 +1,24 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
 import Groups
-package import Messages
-package import Requests
-package import Vocabulary
+import Messages
+import Requests
+import Vocabulary
 
 /// SyncGroup (14), of the classic protocol.
-package final class SyncGroupHandler: APIHandler {
-    private let groups: GroupCoordinator
+struct SyncGroupHandler: APIHandler {
+    let groups: GroupCoordinator
 
-    package init(groups: GroupCoordinator) { self.groups = groups }
-
-    package static func accesses(of request: SyncGroupRequest, version: Int16) -> [Access] {
+    static func accesses(of request: SyncGroupRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
     }
 
-    package static func route(_ request: SyncGroupRequest, with router: Router) -> Route<SyncGroupRequest> {
+    static func route(_ request: SyncGroupRequest, with router: Router) -> Route<SyncGroupRequest> {
         // The wait lasts up to the longest rebalance timeout in the group, which only the coordinator knows.
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator(waitMs: .max))
     }
 
-    package static func errorResponse(to request: SyncGroupRequest, _ error: ErrorCode, version: Int16)
-        -> SyncGroupResponse
-    {
-        var response = SyncGroupResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: SyncGroupRequest, _ reply: Reply<SyncGroupResponse>) {
+    func handle(_ request: SyncGroupRequest, _ reply: Reply<SyncGroupResponse>) {
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         groups.runtime.withShard(for: request.groupId, writes: true, request, reply) {
             [unowned groups] shard in
@@ -38,3 +28,5 @@ package final class SyncGroupHandler: APIHandler {
         }
     }
 }
+
+extension SyncGroupResponse: ErrorCodeResponse {}

@@ -1,30 +1,30 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CommitLog
 import CoordinatorRuntime
 import Coordinators
 import Groups
-package import Messages
+import Messages
 import Partitions
-package import Replication
-package import Requests
-package import Vocabulary
+import Replication
+import Requests
+import Vocabulary
 
 /// TxnOffsetCommit (28): offsets that take effect with a transaction. Source: KIP-98, KIP-447, KIP-890.
-package final class TxnOffsetCommitHandler: APIHandler {
+final class TxnOffsetCommitHandler: APIHandler {
     private let groups: GroupCoordinator
     private let verifier: TransactionVerifier
 
-    package init(groups: GroupCoordinator, verifier: TransactionVerifier) {
+    init(groups: GroupCoordinator, verifier: TransactionVerifier) {
         self.groups = groups
         self.verifier = verifier
     }
 
     /// `route` checks each topic.
-    package static func accesses(of request: TxnOffsetCommitRequest, version: Int16) -> [Access] {
+    static func accesses(of request: TxnOffsetCommitRequest, version: Int16) -> [Access] {
         [Access(.write, transactionalID: request.transactionalId), Access(.read, group: request.groupId)]
     }
 
-    package static func route(_ request: TxnOffsetCommitRequest, with router: Router) -> Route<
+    static func route(_ request: TxnOffsetCommitRequest, with router: Router) -> Route<
         TxnOffsetCommitRequest
     > {
         let coordinator = router.coordinator(.group, of: request.groupId)
@@ -39,7 +39,7 @@ package final class TxnOffsetCommitHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: TxnOffsetCommitRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: TxnOffsetCommitRequest, _ error: ErrorCode, version: Int16)
         -> TxnOffsetCommitResponse
     {
         var response = TxnOffsetCommitResponse()
@@ -56,7 +56,7 @@ package final class TxnOffsetCommitHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: TxnOffsetCommitRequest, _ reply: Reply<TxnOffsetCommitResponse>) {
+    func handle(_ request: TxnOffsetCommitRequest, _ reply: Reply<TxnOffsetCommitResponse>) {
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         groups.runtime.withShard(for: request.groupId, writes: true, request, reply) { [unowned self] shard in
             let producer = CoordinatorRecord.Producer(id: request.producerId, epoch: request.producerEpoch)

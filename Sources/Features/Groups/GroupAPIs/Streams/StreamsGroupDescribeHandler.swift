@@ -1,30 +1,28 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
 import Coordinators
 import Groups
 package import Messages
 import Metadata
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 import Wire
 
 /// StreamsGroupDescribe (89). Source: KIP-1071.
-package final class StreamsGroupDescribeHandler: APIHandler {
-    package typealias Request = StreamsGroupDescribeRequest
+struct StreamsGroupDescribeHandler: APIHandler {
+    typealias Request = StreamsGroupDescribeRequest
     private typealias Described = StreamsGroupDescribeResponse.DescribedGroup
 
-    private let groups: GroupCoordinator
-
-    package init(groups: GroupCoordinator) { self.groups = groups }
+    let groups: GroupCoordinator
 
     /// `route` checks each group.
-    package static func accesses(of request: Request, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: Request, with router: Router) -> Route<Request> {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
     }
 
-    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
         -> StreamsGroupDescribeResponse
     {
         var response = StreamsGroupDescribeResponse()
@@ -32,7 +30,7 @@ package final class StreamsGroupDescribeHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: Request, _ reply: Reply<StreamsGroupDescribeResponse>) {
+    func handle(_ request: Request, _ reply: Reply<StreamsGroupDescribeResponse>) {
         guard groups.supportsStreamsProtocol else { return reply.fail(.unsupportedVersion) }
         let found = Described.collect(
             request.groupIds, from: groups, for: reply.context,

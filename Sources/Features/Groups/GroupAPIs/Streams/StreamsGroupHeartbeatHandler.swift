@@ -1,26 +1,26 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
 import Coordinators
 import Groups
-package import Messages
+import Messages
 import Metadata
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 import Wire
 
 /// StreamsGroupHeartbeat (88): joins, keeps and leaves a streams group, and creates its internal topics (KIP-1071).
-package final class StreamsGroupHeartbeatHandler: APIHandler {
-    package typealias Request = StreamsGroupHeartbeatRequest
+final class StreamsGroupHeartbeatHandler: APIHandler {
+    typealias Request = StreamsGroupHeartbeatRequest
 
     private let groups: GroupCoordinator
     private unowned let dispatcher: RequestDispatcher
 
-    package init(groups: GroupCoordinator, dispatcher: RequestDispatcher) {
+    init(groups: GroupCoordinator, dispatcher: RequestDispatcher) {
         self.groups = groups
         self.dispatcher = dispatcher
     }
 
-    package static func accesses(of request: Request, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         let topics = (request.topology?.subtopologies ?? []).flatMap { part -> [String] in
             part.sourceTopics + part.repartitionSinkTopics
                 + (part.repartitionSourceTopics + part.stateChangelogTopics).map(\.name)
@@ -28,11 +28,11 @@ package final class StreamsGroupHeartbeatHandler: APIHandler {
         return [Access(.read, group: request.groupId)] + topics.map { Access(.describe, topic: $0) }
     }
 
-    package static func route(_ request: Request, with router: Router) -> Route<Request> {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
         -> StreamsGroupHeartbeatResponse
     {
         var response = StreamsGroupHeartbeatResponse()
@@ -45,7 +45,7 @@ package final class StreamsGroupHeartbeatHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: Request, _ reply: Reply<StreamsGroupHeartbeatResponse>) {
+    func handle(_ request: Request, _ reply: Reply<StreamsGroupHeartbeatResponse>) {
         guard groups.supportsStreamsProtocol else { return reply.fail(.unsupportedVersion) }
         let (group, context) = (request.groupId, reply.context)
         if group.isEmpty { return reply.fail(.invalidGroupId) }

@@ -1,45 +1,30 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
 import Partitions
-package import Requests
+import Requests
 import Shares
-package import Vocabulary
+import Vocabulary
 
 /// AlterShareGroupOffsets (91): resets the queues of a share group without members. Source: KIP-932.
-package final class AlterShareGroupOffsetsHandler: APIHandler {
+struct AlterShareGroupOffsetsHandler: APIHandler {
     private typealias TopicResult = AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic
 
-    private let loop: LoopEnvironment
-    private let shares: ShareGroupAdmin
-
-    package init(loop: LoopEnvironment, shares: ShareGroupAdmin) {
-        self.loop = loop
-        self.shares = shares
-    }
+    let loop: LoopEnvironment
+    let shares: ShareGroupAdmin
 
     /// `handle` checks each topic.
-    package static func accesses(of request: AlterShareGroupOffsetsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: AlterShareGroupOffsetsRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
     }
 
-    package static func route(_ request: AlterShareGroupOffsetsRequest, with router: Router) -> Route<
+    static func route(_ request: AlterShareGroupOffsetsRequest, with router: Router) -> Route<
         AlterShareGroupOffsetsRequest
     > {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    package static func errorResponse(
-        to request: AlterShareGroupOffsetsRequest, _ error: ErrorCode, version: Int16
-    )
-        -> AlterShareGroupOffsetsResponse
-    {
-        var response = AlterShareGroupOffsetsResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(
+    func handle(
         _ request: AlterShareGroupOffsetsRequest, _ reply: Reply<AlterShareGroupOffsetsResponse>
     ) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
@@ -98,7 +83,7 @@ package final class AlterShareGroupOffsetsHandler: APIHandler {
 }
 
 extension AlterShareGroupOffsetsHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: AlterShareGroupOffsetsRequest, _ response: AlterShareGroupOffsetsResponse, version: Int16
     ) -> [AdminChange] {
         let access = Access(.read, group: request.groupId)
@@ -116,3 +101,5 @@ extension AlterShareGroupOffsetsHandler: AuditedHandler {
         }
     }
 }
+
+extension AlterShareGroupOffsetsResponse: ErrorCodeResponse {}

@@ -1,43 +1,28 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
 import Partitions
-package import Requests
+import Requests
 import Shares
-package import Vocabulary
+import Vocabulary
 
 /// DeleteShareGroupOffsets (92): deletes the queues of a share group without members, by topic. Source: KIP-932.
-package final class DeleteShareGroupOffsetsHandler: APIHandler {
-    private let loop: LoopEnvironment
-    private let shares: ShareGroupAdmin
-
-    package init(loop: LoopEnvironment, shares: ShareGroupAdmin) {
-        self.loop = loop
-        self.shares = shares
-    }
+struct DeleteShareGroupOffsetsHandler: APIHandler {
+    let loop: LoopEnvironment
+    let shares: ShareGroupAdmin
 
     /// `handle` checks each topic.
-    package static func accesses(of request: DeleteShareGroupOffsetsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: DeleteShareGroupOffsetsRequest, version: Int16) -> [Access] {
         [Access(.delete, group: request.groupId)]
     }
 
-    package static func route(_ request: DeleteShareGroupOffsetsRequest, with router: Router) -> Route<
+    static func route(_ request: DeleteShareGroupOffsetsRequest, with router: Router) -> Route<
         DeleteShareGroupOffsetsRequest
     > {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    package static func errorResponse(
-        to request: DeleteShareGroupOffsetsRequest, _ error: ErrorCode, version: Int16
-    )
-        -> DeleteShareGroupOffsetsResponse
-    {
-        var response = DeleteShareGroupOffsetsResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(
+    func handle(
         _ request: DeleteShareGroupOffsetsRequest, _ reply: Reply<DeleteShareGroupOffsetsResponse>
     ) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
@@ -75,7 +60,7 @@ package final class DeleteShareGroupOffsetsHandler: APIHandler {
 }
 
 extension DeleteShareGroupOffsetsHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: DeleteShareGroupOffsetsRequest, _ response: DeleteShareGroupOffsetsResponse, version: Int16
     ) -> [AdminChange] {
         let access = Access(.delete, group: request.groupId)
@@ -87,3 +72,5 @@ extension DeleteShareGroupOffsetsHandler: AuditedHandler {
         }
     }
 }
+
+extension DeleteShareGroupOffsetsResponse: ErrorCodeResponse {}

@@ -1,13 +1,13 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
 import Partitions
-package import Requests
+import Requests
 import Shares
-package import Vocabulary
+import Vocabulary
 
 /// DescribeShareGroupOffsets (90). Source: KIP-932, KIP-1226 (lag). Tagged fields add the counts by state.
-package final class DescribeShareGroupOffsetsHandler: APIHandler {
+final class DescribeShareGroupOffsetsHandler: APIHandler {
     private typealias Wanted = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup
     private typealias Group = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup
     private typealias TopicResult = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseTopic
@@ -20,17 +20,17 @@ package final class DescribeShareGroupOffsetsHandler: APIHandler {
     private let loop: LoopEnvironment
     private let shares: ShareGroupAdmin
 
-    package init(loop: LoopEnvironment, shares: ShareGroupAdmin) {
+    init(loop: LoopEnvironment, shares: ShareGroupAdmin) {
         self.loop = loop
         self.shares = shares
     }
 
     /// `route` checks each group, and `handle` each topic.
-    package static func accesses(of request: DescribeShareGroupOffsetsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: DescribeShareGroupOffsetsRequest, version: Int16) -> [Access] {
         []
     }
 
-    package static func route(_ request: DescribeShareGroupOffsetsRequest, with router: Router) -> Route<
+    static func route(_ request: DescribeShareGroupOffsetsRequest, with router: Router) -> Route<
         DescribeShareGroupOffsetsRequest
     > {
         if request.groups.count > groupsMax { return Route(rejecting: .invalidRequest) }
@@ -40,7 +40,7 @@ package final class DescribeShareGroupOffsetsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: DescribeShareGroupOffsetsRequest, _ error: ErrorCode, version: Int16
     )
         -> DescribeShareGroupOffsetsResponse
@@ -54,7 +54,7 @@ package final class DescribeShareGroupOffsetsHandler: APIHandler {
         return response
     }
 
-    package func handle(
+    func handle(
         _ request: DescribeShareGroupOffsetsRequest, _ reply: Reply<DescribeShareGroupOffsetsResponse>
     ) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }

@@ -1,33 +1,28 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
-package import GroupAPIs
+import GroupAPIs
 import Groups
 package import Messages
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 
 /// ShareGroupDescribe (77). Source: KIP-932.
-package final class ShareGroupDescribeHandler: APIHandler {
+struct ShareGroupDescribeHandler: APIHandler {
     private typealias Described = ShareGroupDescribeResponse.DescribedGroup
 
-    private let groups: GroupCoordinator
-    private let shares: ShareGroupAdmin
-
-    package init(groups: GroupCoordinator, shares: ShareGroupAdmin) {
-        self.groups = groups
-        self.shares = shares
-    }
+    let groups: GroupCoordinator
+    let shares: ShareGroupAdmin
 
     /// `route` checks each group.
-    package static func accesses(of request: ShareGroupDescribeRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: ShareGroupDescribeRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: ShareGroupDescribeRequest, with router: Router) -> Route<
+    static func route(_ request: ShareGroupDescribeRequest, with router: Router) -> Route<
         ShareGroupDescribeRequest
     > {
         Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: ShareGroupDescribeRequest, _ error: ErrorCode, version: Int16
     )
         -> ShareGroupDescribeResponse
@@ -37,7 +32,7 @@ package final class ShareGroupDescribeHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: ShareGroupDescribeRequest, _ reply: Reply<ShareGroupDescribeResponse>) {
+    func handle(_ request: ShareGroupDescribeRequest, _ reply: Reply<ShareGroupDescribeResponse>) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
         let found = Described.collect(
             request.groupIds, from: groups, for: reply.context,

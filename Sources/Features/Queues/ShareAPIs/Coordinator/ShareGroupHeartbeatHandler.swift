@@ -1,34 +1,34 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
 import Coordinators
-package import GroupAPIs
+import GroupAPIs
 import Groups
-package import Messages
-package import Requests
-package import Vocabulary
+import Messages
+import Requests
+import Vocabulary
 
 /// ShareGroupHeartbeat (76): joins, keeps and leaves a share group (KIP-932).
-package final class ShareGroupHeartbeatHandler: APIHandler {
+final class ShareGroupHeartbeatHandler: APIHandler {
     private let groups: GroupCoordinator
     private let shares: ShareGroupAdmin
 
-    package init(groups: GroupCoordinator, shares: ShareGroupAdmin) {
+    init(groups: GroupCoordinator, shares: ShareGroupAdmin) {
         self.groups = groups
         self.shares = shares
     }
 
-    package static func accesses(of request: ShareGroupHeartbeatRequest, version: Int16) -> [Access] {
+    static func accesses(of request: ShareGroupHeartbeatRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
             + (request.subscribedTopicNames ?? []).map { Access(.describe, topic: $0) }
     }
 
-    package static func route(_ request: ShareGroupHeartbeatRequest, with router: Router) -> Route<
+    static func route(_ request: ShareGroupHeartbeatRequest, with router: Router) -> Route<
         ShareGroupHeartbeatRequest
     > {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: ShareGroupHeartbeatRequest, _ error: ErrorCode, version: Int16
     )
         -> ShareGroupHeartbeatResponse
@@ -46,7 +46,7 @@ package final class ShareGroupHeartbeatHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: ShareGroupHeartbeatRequest, _ reply: Reply<ShareGroupHeartbeatResponse>) {
+    func handle(_ request: ShareGroupHeartbeatRequest, _ reply: Reply<ShareGroupHeartbeatResponse>) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
         let group = request.groupId
         if group.isEmpty { return reply.fail(.invalidGroupId) }

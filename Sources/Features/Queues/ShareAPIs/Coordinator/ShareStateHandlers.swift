@@ -1,27 +1,25 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
-package import Messages
+import Messages
 import Metadata
-package import Requests
+import Requests
 import Shares
-package import Vocabulary
+import Vocabulary
 
 // The share coordinator's APIs, which only brokers call. They replace Kafka's APIs 83 to 87, whose state model
 // cannot hold locks and delivery times.
 
 /// ReadShareState (9000): a partition leader takes over queues and loads them.
-package final class ReadShareStateHandler: APIHandler {
+struct ReadShareStateHandler: APIHandler {
     private static let responseBytesMax: Int = 1 << 20
 
-    private let coordinator: ShareCoordinator
+    let coordinator: ShareCoordinator
 
-    package init(coordinator: ShareCoordinator) { self.coordinator = coordinator }
-
-    package static func accesses(of request: ReadShareStateRequest, version: Int16) -> [Access] {
+    static func accesses(of request: ReadShareStateRequest, version: Int16) -> [Access] {
         [.clusterAction]
     }
 
-    package static func route(_ request: ReadShareStateRequest, with router: Router) -> Route<
+    static func route(_ request: ReadShareStateRequest, with router: Router) -> Route<
         ReadShareStateRequest
     > {
         Route(request, items: \.queues, results: \.results, .toCoordinator) {
@@ -29,13 +27,13 @@ package final class ReadShareStateHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: ReadShareStateRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: ReadShareStateRequest, _ error: ErrorCode, version: Int16)
         -> ReadShareStateResponse
     {
         response(request.queues.map { _ in failure(error) })
     }
 
-    package func handle(_ request: ReadShareStateRequest, _ reply: Reply<ReadShareStateResponse>) {
+    func handle(_ request: ReadShareStateRequest, _ reply: Reply<ReadShareStateResponse>) {
         var bytesLeft = Self.responseBytesMax
         coordinator.apply(
             request.queues, group: \.groupId, reply, failure: Self.failure,
@@ -56,16 +54,14 @@ package final class ReadShareStateHandler: APIHandler {
 }
 
 /// WriteShareState (9001): a partition leader stores the changes of its queues.
-package final class WriteShareStateHandler: APIHandler {
-    private let coordinator: ShareCoordinator
+struct WriteShareStateHandler: APIHandler {
+    let coordinator: ShareCoordinator
 
-    package init(coordinator: ShareCoordinator) { self.coordinator = coordinator }
-
-    package static func accesses(of request: WriteShareStateRequest, version: Int16) -> [Access] {
+    static func accesses(of request: WriteShareStateRequest, version: Int16) -> [Access] {
         [.clusterAction]
     }
 
-    package static func route(_ request: WriteShareStateRequest, with router: Router) -> Route<
+    static func route(_ request: WriteShareStateRequest, with router: Router) -> Route<
         WriteShareStateRequest
     > {
         if request.queues.count == 1 {
@@ -76,13 +72,13 @@ package final class WriteShareStateHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: WriteShareStateRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: WriteShareStateRequest, _ error: ErrorCode, version: Int16)
         -> WriteShareStateResponse
     {
         response(request.queues.map { _ in result(error) })
     }
 
-    package func handle(_ request: WriteShareStateRequest, _ reply: Reply<WriteShareStateResponse>) {
+    func handle(_ request: WriteShareStateRequest, _ reply: Reply<WriteShareStateResponse>) {
         coordinator.apply(
             request.queues, group: { $0.groupId }, reply, failure: { Self.result($0) },
             change: { Self.result($1.write($0), isMemoryFull: $1.isMemoryFull) }, response: Self.response)
@@ -105,30 +101,20 @@ package final class WriteShareStateHandler: APIHandler {
 }
 
 /// AlterShareState (9002): the group coordinator creates, resets and deletes a group's queues.
-package final class AlterShareStateHandler: APIHandler {
-    private let coordinator: ShareCoordinator
+struct AlterShareStateHandler: APIHandler {
+    let coordinator: ShareCoordinator
 
-    package init(coordinator: ShareCoordinator) { self.coordinator = coordinator }
-
-    package static func accesses(of request: AlterShareStateRequest, version: Int16) -> [Access] {
+    static func accesses(of request: AlterShareStateRequest, version: Int16) -> [Access] {
         [.clusterAction]
     }
 
-    package static func route(_ request: AlterShareStateRequest, with router: Router) -> Route<
+    static func route(_ request: AlterShareStateRequest, with router: Router) -> Route<
         AlterShareStateRequest
     > {
         Route(to: router.coordinator(.share, of: request.groupId), .toCoordinator)
     }
 
-    package static func errorResponse(to request: AlterShareStateRequest, _ error: ErrorCode, version: Int16)
-        -> AlterShareStateResponse
-    {
-        var response = AlterShareStateResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: AlterShareStateRequest, _ reply: Reply<AlterShareStateResponse>) {
+    func handle(_ request: AlterShareStateRequest, _ reply: Reply<AlterShareStateResponse>) {
         let runtime = coordinator.runtime
         runtime.withShard(for: request.groupId, writes: true, request, reply) { shard in
             let response = shard.machine.alter(request)
@@ -139,32 +125,20 @@ package final class AlterShareStateHandler: APIHandler {
 }
 
 /// DescribeShareState (9003): counts a group's tasks.
-package final class DescribeShareStateHandler: APIHandler {
-    private let coordinator: ShareCoordinator
+struct DescribeShareStateHandler: APIHandler {
+    let coordinator: ShareCoordinator
 
-    package init(coordinator: ShareCoordinator) { self.coordinator = coordinator }
-
-    package static func accesses(of request: DescribeShareStateRequest, version: Int16) -> [Access] {
+    static func accesses(of request: DescribeShareStateRequest, version: Int16) -> [Access] {
         [.clusterAction]
     }
 
-    package static func route(_ request: DescribeShareStateRequest, with router: Router) -> Route<
+    static func route(_ request: DescribeShareStateRequest, with router: Router) -> Route<
         DescribeShareStateRequest
     > {
         Route(to: router.coordinator(.share, of: request.groupId), .toCoordinator)
     }
 
-    package static func errorResponse(
-        to request: DescribeShareStateRequest, _ error: ErrorCode, version: Int16
-    )
-        -> DescribeShareStateResponse
-    {
-        var response = DescribeShareStateResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: DescribeShareStateRequest, _ reply: Reply<DescribeShareStateResponse>) {
+    func handle(_ request: DescribeShareStateRequest, _ reply: Reply<DescribeShareStateResponse>) {
         coordinator.runtime.withShard(for: request.groupId, writes: false, request, reply) {
             [coordinator] shard in
             coordinator.inspector.count(shard.machine.snapshots(of: request.groupId)) { counts in
@@ -177,22 +151,20 @@ package final class DescribeShareStateHandler: APIHandler {
 }
 
 /// ListShareStartOffsets (9004): before retention deletes records, their leader looks for unfinished tasks.
-package final class ListShareStartOffsetsHandler: APIHandler {
-    package typealias Request = ListShareStartOffsetsRequest
+struct ListShareStartOffsetsHandler: APIHandler {
+    typealias Request = ListShareStartOffsetsRequest
 
-    private let coordinator: ShareCoordinator
+    let coordinator: ShareCoordinator
 
-    package init(coordinator: ShareCoordinator) { self.coordinator = coordinator }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [.clusterAction] }
 
-    package static func accesses(of request: Request, version: Int16) -> [Access] { [.clusterAction] }
-
-    package static func route(_ request: Request, with router: Router) -> Route<Request> {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(request, items: \.statePartitions, results: \.results, .toCoordinator) {
             router.coordinator(.share, partition: $0)
         }
     }
 
-    package static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
         -> ListShareStartOffsetsResponse
     {
         var result = ListShareStartOffsetsResponse.StateResult()
@@ -202,7 +174,7 @@ package final class ListShareStartOffsetsHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: Request, _ reply: Reply<ListShareStartOffsetsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<ListShareStartOffsetsResponse>) {
         let wanted = Set(
             request.partitions.map { TopicIDPartition(topic: $0.topicId, partition: $0.partition) })
         var response = Self.errorResponse(to: request, .notCoordinator, version: 0)
@@ -216,3 +188,6 @@ package final class ListShareStartOffsetsHandler: APIHandler {
         coordinator.runtime.respond(reply, response, after: states)
     }
 }
+
+extension AlterShareStateResponse: ErrorCodeResponse {}
+extension DescribeShareStateResponse: ErrorCodeResponse {}

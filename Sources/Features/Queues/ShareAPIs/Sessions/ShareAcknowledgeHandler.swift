@@ -1,30 +1,20 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
+import Requests
 import Shares
-package import Vocabulary
+import Vocabulary
 
 /// ShareAcknowledge (79): a ShareFetch that acquires nothing. Source: KIP-932, KIP-1222.
-package final class ShareAcknowledgeHandler: AnyBrokerHandler {
-    private let requests: ShareRequests
-
-    package init(requests: ShareRequests) { self.requests = requests }
+struct ShareAcknowledgeHandler: AnyBrokerHandler {
+    let requests: ShareRequests
 
     /// `ShareRequests` checks each topic.
-    package static func accesses(of request: ShareAcknowledgeRequest, version: Int16) -> [Access] {
+    static func accesses(of request: ShareAcknowledgeRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId ?? "")]
     }
 
-    package static func errorResponse(to request: ShareAcknowledgeRequest, _ error: ErrorCode, version: Int16)
-        -> ShareAcknowledgeResponse
-    {
-        var response = ShareAcknowledgeResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: ShareAcknowledgeRequest, _ reply: Reply<ShareAcknowledgeResponse>) {
+    func handle(_ request: ShareAcknowledgeRequest, _ reply: Reply<ShareAcknowledgeResponse>) {
         requests.execute(Self.asFetch(request), isFetch: false, reply.context) {
             [requests, group = request.groupId] result in
             var response = ShareAcknowledgeResponse()
@@ -85,3 +75,5 @@ package final class ShareAcknowledgeHandler: AnyBrokerHandler {
         response.responses[response.responses.count - 1].partitions.append(part)
     }
 }
+
+extension ShareAcknowledgeResponse: ErrorCodeResponse {}

@@ -1,33 +1,23 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
 import Partitions
-package import Requests
+import Requests
 import Shares
-package import Vocabulary
+import Vocabulary
 
 /// ShareFetch (78): acknowledges records and acquires new ones. Source: KIP-932, KIP-1206, KIP-1222.
 ///
 /// Both acquire modes return at most `MaxRecords`, because a large batch is split.
-package final class ShareFetchHandler: AnyBrokerHandler {
-    private let requests: ShareRequests
-
-    package init(requests: ShareRequests) { self.requests = requests }
+struct ShareFetchHandler: AnyBrokerHandler {
+    let requests: ShareRequests
 
     /// `ShareRequests` checks each topic.
-    package static func accesses(of request: ShareFetchRequest, version: Int16) -> [Access] {
+    static func accesses(of request: ShareFetchRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId ?? "")]
     }
 
-    package static func errorResponse(to request: ShareFetchRequest, _ error: ErrorCode, version: Int16)
-        -> ShareFetchResponse
-    {
-        var response = ShareFetchResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: ShareFetchRequest, _ reply: Reply<ShareFetchResponse>) {
+    func handle(_ request: ShareFetchRequest, _ reply: Reply<ShareFetchResponse>) {
         requests.execute(request, isFetch: true, reply.context) {
             [requests, group = request.groupId, batchSize = request.batchSize] result in
             var response = ShareFetchResponse()
@@ -107,3 +97,5 @@ struct CurrentLeaders {
         return (leader?.id.value ?? -1, leader?.epoch.value ?? -1)
     }
 }
+
+extension ShareFetchResponse: ErrorCodeResponse {}

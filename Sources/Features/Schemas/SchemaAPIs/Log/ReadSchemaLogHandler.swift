@@ -1,31 +1,21 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CommitLog
-package import Messages
+import Messages
 import Partitions
 import Records
-package import Requests
-package import Vocabulary
+import Requests
+import Vocabulary
 
 /// ReadSchemaLog (9007): a broker reads committed records of `_schemas`. Unlike Fetch, it reports a high watermark
 /// only if that is current, and OFFSET_OUT_OF_RANGE if the reader may have missed a tombstone.
-package final class ReadSchemaLogHandler: AnyBrokerHandler {
-    private let loop: LoopEnvironment
+struct ReadSchemaLogHandler: AnyBrokerHandler {
+    let loop: LoopEnvironment
 
-    package init(loop: LoopEnvironment) { self.loop = loop }
-
-    package static func accesses(of request: ReadSchemaLogRequest, version: Int16) -> [Access] {
+    static func accesses(of request: ReadSchemaLogRequest, version: Int16) -> [Access] {
         [.clusterAction]
     }
 
-    package static func errorResponse(to request: ReadSchemaLogRequest, _ error: ErrorCode, version: Int16)
-        -> ReadSchemaLogResponse
-    {
-        var response = ReadSchemaLogResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: ReadSchemaLogRequest, _ reply: Reply<ReadSchemaLogResponse>) {
+    func handle(_ request: ReadSchemaLogRequest, _ reply: Reply<ReadSchemaLogResponse>) {
         guard request.offset >= 0 else { return reply.fail(.invalidRequest) }
         guard let partition = loop.topology.topic(named: TopicName.schemas)?.partition(0),
             partition.topicID == request.topicId
@@ -110,3 +100,5 @@ private final class LogRead: Work, @unchecked Sendable {
         return response
     }
 }
+
+extension ReadSchemaLogResponse: ErrorCodeResponse {}

@@ -1,32 +1,22 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// DescribeRestorePoints (9009): lists the restore points at a location, or describes one with its topics.
-package final class DescribeRestorePointsHandler: AnyBrokerHandler {
+struct DescribeRestorePointsHandler: AnyBrokerHandler {
     private typealias Response = DescribeRestorePointsResponse
 
-    private let loop: ControlEnvironment
-
-    package init(loop: ControlEnvironment) { self.loop = loop }
+    let loop: ControlEnvironment
 
     /// It uses the broker's credentials at a location of the caller's choice.
-    package static func accesses(of request: DescribeRestorePointsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: DescribeRestorePointsRequest, version: Int16) -> [Access] {
         [Access(.alter, .cluster), .clusterAction]
     }
 
-    package static func errorResponse(
-        to request: DescribeRestorePointsRequest, _ error: ErrorCode, version: Int16
-    ) -> DescribeRestorePointsResponse {
-        var response = Response()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(
+    func handle(
         _ request: DescribeRestorePointsRequest, _ reply: Reply<DescribeRestorePointsResponse>
     ) {
         func respond(_ result: Result<[PointCatalogue.Entry], MetadataError>) {
@@ -85,3 +75,5 @@ package final class DescribeRestorePointsHandler: AnyBrokerHandler {
         return topic
     }
 }
+
+extension DescribeRestorePointsResponse: ErrorCodeResponse {}

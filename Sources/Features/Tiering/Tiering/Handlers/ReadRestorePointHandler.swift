@@ -1,31 +1,23 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CommitLog
-package import Messages
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// ReadRestorePoint (9010): returns or verifies the next batches of one partition in a restore point.
-package final class ReadRestorePointHandler: AnyBrokerHandler {
+final class ReadRestorePointHandler: AnyBrokerHandler {
     private let reader: PointReader
 
-    package init(loop: ControlEnvironment) { reader = PointReader(loop: loop) }
+    init(loop: ControlEnvironment) { reader = PointReader(loop: loop) }
 
     /// It reads any topic, with the broker's credentials and at a location of the caller's choice.
-    package static func accesses(of request: ReadRestorePointRequest, version: Int16) -> [Access] {
+    static func accesses(of request: ReadRestorePointRequest, version: Int16) -> [Access] {
         [Access(.alter, .cluster), .clusterAction]
     }
 
-    package static func errorResponse(to request: ReadRestorePointRequest, _ error: ErrorCode, version: Int16)
-        -> ReadRestorePointResponse
-    {
-        var response = ReadRestorePointResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: ReadRestorePointRequest, _ reply: Reply<ReadRestorePointResponse>) {
+    func handle(_ request: ReadRestorePointRequest, _ reply: Reply<ReadRestorePointResponse>) {
         var order = PointReader.Order()
         (order.location, order.history, order.point) = (request.url, request.history, request.point)
         (order.verifiesOnly, order.isForced) = (request.verifyOnly, request.force)
@@ -53,3 +45,5 @@ package final class ReadRestorePointHandler: AnyBrokerHandler {
         }
     }
 }
+
+extension ReadRestorePointResponse: ErrorCodeResponse {}

@@ -1,41 +1,29 @@
-package import BrokerRuntime
-package import Messages
+import BrokerRuntime
+import Messages
 import Metadata
-package import Requests
-package import Replicas
-package import Vocabulary
+import Requests
+import Replicas
+import Vocabulary
 
 /// RestoreCluster (9005): fills an empty cluster from a restore point, takes over the original's objects, or resets a lost bucket.
-package final class RestoreClusterHandler: APIHandler {
-    private let loop: ControlEnvironment
-    private let controller: ControllerClient
-
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        (self.loop, self.controller) = (loop, controller)
-    }
+struct RestoreClusterHandler: APIHandler {
+    let loop: ControlEnvironment
+    let controller: ControllerClient
 
     /// It uses the broker's credentials at a location of the caller's choice, and adds users and ACLs.
-    package static func accesses(of request: RestoreClusterRequest, version: Int16) -> [Access] {
+    static func accesses(of request: RestoreClusterRequest, version: Int16) -> [Access] {
         [Access(.alter, .cluster), .clusterAction]
     }
 
     /// Each broker must check its own store before a reset, also behind a shared address.
-    package static func route(_ request: RestoreClusterRequest, with router: Router) -> Route<
+    static func route(_ request: RestoreClusterRequest, with router: Router) -> Route<
         RestoreClusterRequest
     > {
         guard request.resetsBucket else { return Route(to: .here) }
         return router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .brokerNotAvailable)
     }
 
-    package static func errorResponse(to request: RestoreClusterRequest, _ error: ErrorCode, version: Int16)
-        -> RestoreClusterResponse
-    {
-        var response = RestoreClusterResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: RestoreClusterRequest, _ reply: Reply<RestoreClusterResponse>) {
+    func handle(_ request: RestoreClusterRequest, _ reply: Reply<RestoreClusterResponse>) {
         func respond(_ result: Result<RestorePlan?, MetadataError>) {
             var response = (try? result.get()).map(Self.describe) ?? RestoreClusterResponse()
             if case .failure(let error) = result {
@@ -84,7 +72,7 @@ package final class RestoreClusterHandler: APIHandler {
 }
 
 extension RestoreClusterHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: RestoreClusterRequest, _ response: RestoreClusterResponse, version: Int16
     ) -> [AdminChange] {
         let change =
@@ -96,3 +84,5 @@ extension RestoreClusterHandler: AuditedHandler {
             ? [] : [AdminChange(Access(.alter, .cluster), change, error: response.errorCode)]
     }
 }
+
+extension RestoreClusterResponse: ErrorCodeResponse {}

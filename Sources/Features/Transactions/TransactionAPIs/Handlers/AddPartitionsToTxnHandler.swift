@@ -1,24 +1,22 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
-package import Messages
+import Messages
 import Metadata
-package import Requests
+import Requests
 import Transactions
-package import Vocabulary
+import Vocabulary
 
 /// AddPartitionsToTxn (24). Clients send versions 0 to 3, for one transaction. Brokers send later versions, for
 /// several (KIP-890).
-package final class AddPartitionsToTxnHandler: APIHandler {
-    private let transactions: TransactionCoordinator
-
-    package init(transactions: TransactionCoordinator) { self.transactions = transactions }
+struct AddPartitionsToTxnHandler: APIHandler {
+    let transactions: TransactionCoordinator
 
     /// `handle` checks a client's topics. A broker has checked them before it sends a later version.
-    package static func accesses(of request: AddPartitionsToTxnRequest, version: Int16) -> [Access] {
+    static func accesses(of request: AddPartitionsToTxnRequest, version: Int16) -> [Access] {
         [version >= 4 ? .clusterAction : Access(.write, transactionalID: request.v3AndBelowTransactionalId)]
     }
 
-    package static func route(_ request: AddPartitionsToTxnRequest, with router: Router) -> Route<
+    static func route(_ request: AddPartitionsToTxnRequest, with router: Router) -> Route<
         AddPartitionsToTxnRequest
     > {
         guard router.version >= 4 else {
@@ -30,7 +28,7 @@ package final class AddPartitionsToTxnHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: AddPartitionsToTxnRequest, _ error: ErrorCode, version: Int16
     ) -> AddPartitionsToTxnResponse {
         guard version >= 4 else { return singleForm(Addition(request).result(error)) }
@@ -42,7 +40,7 @@ package final class AddPartitionsToTxnHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: AddPartitionsToTxnRequest, _ reply: Reply<AddPartitionsToTxnResponse>) {
+    func handle(_ request: AddPartitionsToTxnRequest, _ reply: Reply<AddPartitionsToTxnResponse>) {
         guard reply.version >= 4 else {
             if let denied = denial(of: request, reply.context) { return reply.send(denied) }
             let addition = Addition(request)

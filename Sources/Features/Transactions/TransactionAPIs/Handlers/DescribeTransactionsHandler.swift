@@ -1,20 +1,18 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
-package import Messages
-package import Requests
+import Messages
+import Requests
 import Transactions
-package import Vocabulary
+import Vocabulary
 
 /// DescribeTransactions (65). Source: KIP-664.
-package final class DescribeTransactionsHandler: APIHandler {
-    private let transactions: TransactionCoordinator
-
-    package init(transactions: TransactionCoordinator) { self.transactions = transactions }
+struct DescribeTransactionsHandler: APIHandler {
+    let transactions: TransactionCoordinator
 
     /// `route` checks each transactional id, and `handle` filters the topics.
-    package static func accesses(of request: DescribeTransactionsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: DescribeTransactionsRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: DescribeTransactionsRequest, with router: Router) -> Route<
+    static func route(_ request: DescribeTransactionsRequest, with router: Router) -> Route<
         DescribeTransactionsRequest
     > {
         var request = request
@@ -25,7 +23,7 @@ package final class DescribeTransactionsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(
+    static func errorResponse(
         to request: DescribeTransactionsRequest, _ error: ErrorCode, version: Int16
     ) -> DescribeTransactionsResponse {
         var response = DescribeTransactionsResponse()
@@ -33,8 +31,7 @@ package final class DescribeTransactionsHandler: APIHandler {
         return response
     }
 
-    package func handle(_ request: DescribeTransactionsRequest, _ reply: Reply<DescribeTransactionsResponse>)
-    {
+    func handle(_ request: DescribeTransactionsRequest, _ reply: Reply<DescribeTransactionsResponse>) {
         let permissions = transactions.permissions(for: reply.context)
         var dependencies: [ShardState] = []
         var response = DescribeTransactionsResponse()

@@ -1,27 +1,22 @@
-package import BrokerRuntime
-package import Messages
-package import Requests
+import BrokerRuntime
+import Messages
+import Requests
 import Transactions
-package import Vocabulary
+import Vocabulary
 
 /// InitProducerId (22). Source: KIP-98, KIP-360.
-package final class InitProducerIdHandler: APIHandler {
-    private let loop: LoopEnvironment
-    private let transactions: TransactionCoordinator
-
-    package init(loop: LoopEnvironment, transactions: TransactionCoordinator) {
-        self.loop = loop
-        self.transactions = transactions
-    }
+struct InitProducerIdHandler: APIHandler {
+    let loop: LoopEnvironment
+    let transactions: TransactionCoordinator
 
     /// `route` checks a producer without a transactional id.
-    package static func accesses(of request: InitProducerIdRequest, version: Int16) -> [Access] {
+    static func accesses(of request: InitProducerIdRequest, version: Int16) -> [Access] {
         guard let id = request.transactionalId else { return [] }
         return [Access(.write, transactionalID: id)]
             + (request.enable2Pc ? [Access(.twoPhaseCommit, transactionalID: id)] : [])
     }
 
-    package static func route(_ request: InitProducerIdRequest, with router: Router) -> Route<
+    static func route(_ request: InitProducerIdRequest, with router: Router) -> Route<
         InitProducerIdRequest
     > {
         if let id = request.transactionalId {
@@ -32,13 +27,13 @@ package final class InitProducerIdHandler: APIHandler {
         return Route(to: denied ?? .here)
     }
 
-    package static func errorResponse(to request: InitProducerIdRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: InitProducerIdRequest, _ error: ErrorCode, version: Int16)
         -> InitProducerIdResponse
     {
         InitProducerIdResponse(error)
     }
 
-    package func handle(_ request: InitProducerIdRequest, _ reply: Reply<InitProducerIdResponse>) {
+    func handle(_ request: InitProducerIdRequest, _ reply: Reply<InitProducerIdResponse>) {
         if let id = request.transactionalId { return transactions.initProducer(id, request, reply) }
         guard (request.producerId == -1) == (request.producerEpoch == -1) else {
             return reply.fail(.invalidRequest)

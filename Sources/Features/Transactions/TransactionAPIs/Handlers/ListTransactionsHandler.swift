@@ -1,26 +1,26 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CoordinatorRuntime
 import HashTreeCollections
-package import Messages
+import Messages
 import Metadata
-package import Requests
+import Requests
 import Transactions
-package import Vocabulary
+import Vocabulary
 
 /// ListTransactions (66). Each loop lists its own shards. Source: KIP-664, KIP-994, KIP-1152.
-package final class ListTransactionsHandler: APIHandler {
+final class ListTransactionsHandler: APIHandler {
     private let loop: LoopEnvironment
     private let transactions: TransactionCoordinator
 
-    package init(loop: LoopEnvironment, transactions: TransactionCoordinator) {
+    init(loop: LoopEnvironment, transactions: TransactionCoordinator) {
         self.loop = loop
         self.transactions = transactions
     }
 
     /// `handle` filters the transactional ids.
-    package static func accesses(of request: ListTransactionsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: ListTransactionsRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: ListTransactionsRequest, with router: Router) -> Route<
+    static func route(_ request: ListTransactionsRequest, with router: Router) -> Route<
         ListTransactionsRequest
     > {
         Route(parts: router.allCoordinators(.transaction).map { ($0, request) }, .toCoordinator) {
@@ -40,15 +40,7 @@ package final class ListTransactionsHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: ListTransactionsRequest, _ error: ErrorCode, version: Int16)
-        -> ListTransactionsResponse
-    {
-        var response = ListTransactionsResponse()
-        response.errorCode = error.rawValue
-        return response
-    }
-
-    package func handle(_ request: ListTransactionsRequest, _ reply: Reply<ListTransactionsResponse>) {
+    func handle(_ request: ListTransactionsRequest, _ reply: Reply<ListTransactionsResponse>) {
         let (shards, isComplete) = transactions.runtime.loadedShards()
         guard isComplete else {
             let isWaiting = transactions.runtime.awaitLoad(of: nil, request, reply) { [unowned self] in
@@ -113,3 +105,5 @@ extension ListTransactionsResponse {
         transactionStates.sort { $0.transactionalId.exact < $1.transactionalId.exact }
     }
 }
+
+extension ListTransactionsResponse: ErrorCodeResponse {}

@@ -1,17 +1,17 @@
-package import BrokerRuntime
+import BrokerRuntime
 import CommitLog
-package import CoordinatorRuntime
+import CoordinatorRuntime
 import HashTreeCollections
-package import Messages
+import Messages
 import Metadata
 import Partitions
 import Records
-package import Replication
-package import Requests
-package import Vocabulary
+import Replication
+import Requests
+import Vocabulary
 
 /// WriteTxnMarkers (27): ends transactions in the partitions that this broker leads. Source: KIP-98, KIP-890.
-package final class WriteTxnMarkersHandler: APIHandler {
+final class WriteTxnMarkersHandler: APIHandler {
     private static let timeoutMs: Int32 = 5000
     /// Per request, because each costs a write.
     private static let markersMax: Int = 10_000
@@ -20,16 +20,16 @@ package final class WriteTxnMarkersHandler: APIHandler {
     private let writer: PartitionWriter
     private let offsets: any TransactionalOffsets
 
-    package init(loop: LoopEnvironment, writer: PartitionWriter, offsets: any TransactionalOffsets) {
+    init(loop: LoopEnvironment, writer: PartitionWriter, offsets: any TransactionalOffsets) {
         self.loop = loop
         self.writer = writer
         self.offsets = offsets
     }
 
     /// `route` checks the two permissions of which one is needed.
-    package static func accesses(of request: WriteTxnMarkersRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: WriteTxnMarkersRequest, version: Int16) -> [Access] { [] }
 
-    package static func route(_ request: WriteTxnMarkersRequest, with router: Router) -> Route<
+    static func route(_ request: WriteTxnMarkersRequest, with router: Router) -> Route<
         WriteTxnMarkersRequest
     > {
         // An administrator may abort a hanging transaction (KIP-1037).
@@ -52,14 +52,30 @@ package final class WriteTxnMarkersHandler: APIHandler {
         }
     }
 
-    package static func errorResponse(to request: WriteTxnMarkersRequest, _ error: ErrorCode, version: Int16)
+    static func errorResponse(to request: WriteTxnMarkersRequest, _ error: ErrorCode, version: Int16)
         -> WriteTxnMarkersResponse
     {
-        response(to: request, error)
+        var response = WriteTxnMarkersResponse()
+        response.markers = request.markers.map { asked in
+            var marker = WriteTxnMarkersResponse.WritableTxnMarkerResult()
+            marker.producerId = asked.producerId
+            marker.topics = asked.topics.map { asked in
+                var topic = WriteTxnMarkersResponse.WritableTxnMarkerTopicResult()
+                topic.name = asked.name
+                topic.partitions = asked.partitionIndexes.map { index in
+                    var result = WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult()
+                    (result.partitionIndex, result.errorCode) = (index, error.rawValue)
+                    return result
+                }
+                return topic
+            }
+            return marker
+        }
+        return response
     }
 
-    package func handle(_ request: WriteTxnMarkersRequest, _ reply: Reply<WriteTxnMarkersResponse>) {
-        let pending = PendingMarkers(Self.response(to: request, .none), reply)
+    func handle(_ request: WriteTxnMarkersRequest, _ reply: Reply<WriteTxnMarkersResponse>) {
+        let pending = PendingMarkers(Self.errorResponse(to: request, .none, version: reply.version), reply)
         let epochMax = coordinatorEpochMax
         // Each partition gets one write.
         var partitions: [Partition] = []
@@ -195,32 +211,10 @@ package final class WriteTxnMarkersHandler: APIHandler {
         }
         return part
     }
-
-    private static func response(to request: WriteTxnMarkersRequest, _ error: ErrorCode)
-        -> WriteTxnMarkersResponse
-    {
-        var response = WriteTxnMarkersResponse()
-        response.markers = request.markers.map { asked in
-            var marker = WriteTxnMarkersResponse.WritableTxnMarkerResult()
-            marker.producerId = asked.producerId
-            marker.topics = asked.topics.map { asked in
-                var topic = WriteTxnMarkersResponse.WritableTxnMarkerTopicResult()
-                topic.name = asked.name
-                topic.partitions = asked.partitionIndexes.map { index in
-                    var result = WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult()
-                    (result.partitionIndex, result.errorCode) = (index, error.rawValue)
-                    return result
-                }
-                return topic
-            }
-            return marker
-        }
-        return response
-    }
 }
 
 extension WriteTxnMarkersHandler: AuditedHandler {
-    package static func changes(
+    static func changes(
         _ request: WriteTxnMarkersRequest, _ response: WriteTxnMarkersResponse, version: Int16
     ) -> [AdminChange] {
         zip(request.markers, response.markers).flatMap { marker, results in
@@ -238,7 +232,7 @@ extension WriteTxnMarkersHandler: AuditedHandler {
     }
 
     /// The markers of coordinators are not admin changes.
-    package static func isAudited(_ origin: RequestOrigin) -> Bool {
+    static func isAudited(_ origin: RequestOrigin) -> Bool {
         if case .forwarded = origin.proof { return true }
         return origin.kind == .client
     }
