@@ -153,7 +153,7 @@ let modules: [Module] = [
     Module("Host/CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
     Module("Host/HTTPClients", optimize: .cold, uses: "Platform TLS Vocabulary"),
     Module("Host/HTTPServing", uses: "CEvent Host Platform TLS Vocabulary"),
-    Module("Host/Host", uses: "Assembly BrokerCore BrokerRuntime CLinux Logging Metadata Partitions Platform Ports Replicas TLS Vocabulary"),
+    Module("Host/Host", uses: "Assembly BrokerCore BrokerRuntime CLinux Logging Metadata Partitions Platform Ports TLS Vocabulary"),
     Module("Host/ObjectStores", optimize: .cold, uses: "CExpat CLinux Cryptography HTTPClients JSONValues Platform Ports TLS Vocabulary"),
     Module("Host/Platform", optimize: .size, uses: "Logging SystemCalls Vocabulary"),
     Module("Host/TLS", optimize: .size, uses: "CSSL SystemCalls"),
@@ -189,7 +189,7 @@ let modules: [Module] = [
     Module("Tools/schemagen", kind: .program, optimize: .off, uses: "SchemaGenerator"),
     Module("Tools/simulate", kind: .program, optimize: .off, uses: "ArgumentParser Simulation Vocabulary CSingleThread"),
 
-    Module("Simulation", optimize: .size, uses: "Admin Assembly Authentication BackupAdmin BrokerCore BrokerRuntime Client ClientSessions CommitLog Configuration Coordinators Cryptography HashTreeCollections JSONValues Messages Metadata MetadataLog MirrorCopy MirrorTool Partitions PlacementAdmin Ports Quorum Records RemoteLog RemoteReads Replicas ShareAPIs SimulatedDisk Tiering Vocabulary Wire ZooKeeper"),
+    Module("Simulation", optimize: .size, uses: "Admin Assembly Authentication BackupAdmin BrokerCore BrokerRuntime Client ClientSessions CommitLog Configuration Coordinators Cryptography HashTreeCollections JSONValues Messages Metadata MetadataLog MirrorCopy MirrorTool Partitions PlacementAdmin Ports Quorum Records RemoteLog RemoteReads ShareAPIs SimulatedDisk Tiering Vocabulary Wire ZooKeeper"),
 ]
 
 let tests: [Module] = [

@@ -3,8 +3,8 @@ import HashTreeCollections
 import Messages
 import Metadata
 import Partitions
-import Requests
 import Replicas
+import Requests
 import Vocabulary
 
 /// AlterReplicaLogDirs (34): moves replicas between a broker's log directories. Source: KIP-113.

@@ -2,7 +2,6 @@ import BrokerRuntime
 import LogMaintenance
 import Messages
 import Partitions
-import Replicas
 import Requests
 import Vocabulary
 

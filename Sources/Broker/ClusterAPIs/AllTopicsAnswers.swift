@@ -1,6 +1,5 @@
 import BrokerRuntime
 import Messages
-import Vocabulary
 
 /// Answers to "which topics are there", whole frames, kept while the topology stays as it is.
 ///

@@ -1,6 +1,5 @@
 import BrokerRuntime
 import Messages
-import Metadata
 import Partitions
 import Requests
 import Vocabulary

@@ -1,7 +1,6 @@
 import BrokerRuntime
 import CommitLog
 import Messages
-import Metadata
 import Partitions
 import Requests
 import Vocabulary

@@ -1,6 +1,5 @@
 import BrokerRuntime
 import Client
-import Metadata
 import Partitions
 import Vocabulary
 import Wire

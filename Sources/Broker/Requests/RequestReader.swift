@@ -1,7 +1,6 @@
 package import BrokerRuntime
 import Messages
 import Partitions
-import Vocabulary
 
 /// Splits the bytes of client connections into frames, and decides when each request may begin.
 package final class RequestReader {

@@ -1,7 +1,5 @@
 package import BrokerRuntime
 package import Metadata
-import Partitions
-import Vocabulary
 
 /// The reply path of one loop. Takes a response to its target, wherever that is.
 package final class Responder {

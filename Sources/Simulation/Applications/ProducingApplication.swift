@@ -1,6 +1,4 @@
-import Client
 import ClientSessions
-import Records
 import Vocabulary
 
 /// Tasks that share a producer. Each submits some records and flushes.

@@ -1,5 +1,4 @@
 import Messages
-import Vocabulary
 import Wire
 
 /// Finds the coordinator of a group or transactional id, and sends it requests.

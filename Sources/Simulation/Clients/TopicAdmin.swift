@@ -1,6 +1,5 @@
 import Admin
 import Messages
-import Metadata
 import SimulatedDisk
 import Vocabulary
 import Wire

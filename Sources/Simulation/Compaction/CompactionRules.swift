@@ -1,5 +1,3 @@
-import Vocabulary
-
 /// Replicas compact independently, so these rules say which of the ledger's records one must, may and must not return.
 struct CompactionRules {
     let log: RecordLedger

@@ -1,6 +1,5 @@
 import CommitLog
 import Partitions
-import Ports
 import Records
 import Vocabulary
 

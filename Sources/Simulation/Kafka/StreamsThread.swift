@@ -1,5 +1,4 @@
 import Messages
-import Vocabulary
 
 /// Lets a worker speak the streams protocol. Its topology has one stateful subtopology, so a task is a partition.
 struct StreamsThread {

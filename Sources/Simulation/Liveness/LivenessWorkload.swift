@@ -1,5 +1,3 @@
-import Vocabulary
-
 /// Runs one client of each kind for each broker, so that every leader and coordinator has one.
 final class LivenessWorkload {
     private let cluster: Cluster

@@ -1,5 +1,4 @@
 import SimulatedDisk
-import Vocabulary
 
 /// A lasting fault of one node, the victim. Clients can always reach it.
 package enum Sickness: String, CaseIterable, Sendable {

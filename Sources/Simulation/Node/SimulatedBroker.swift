@@ -2,10 +2,8 @@ import Assembly
 import BrokerCore
 import BrokerRuntime
 import Coordinators
-import Cryptography
 import Metadata
 import Partitions
-import Ports
 import Quorum
 import RemoteReads
 import ShareAPIs

@@ -2,7 +2,6 @@ package import Assembly
 import BrokerCore
 package import BrokerRuntime
 package import Partitions
-import Replicas
 package import Vocabulary
 
 /// A loop of a broker as the host sees it: the host's `LoopLogic`, in the same words.

@@ -1,6 +1,5 @@
 import CommitLog
 import MetadataLog
-import Quorum
 import SimulatedDisk
 import Vocabulary
 

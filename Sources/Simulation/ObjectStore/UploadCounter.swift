@@ -1,5 +1,4 @@
 import Records
-import Vocabulary
 
 /// Limits how often one leader uploads the same batch.
 struct UploadCounter {

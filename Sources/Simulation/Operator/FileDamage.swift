@@ -1,4 +1,3 @@
-import Ports
 import SimulatedDisk
 import Vocabulary
 

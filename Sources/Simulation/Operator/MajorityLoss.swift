@@ -3,7 +3,6 @@ import HashTreeCollections
 import Metadata
 import MetadataLog
 import Ports
-import Quorum
 import RemoteLog
 import SimulatedDisk
 import Vocabulary

@@ -1,5 +1,3 @@
-import Vocabulary
-
 /// A cluster beside an older one: a restore, a clone or a mirror's target. It has its own world, whose clock also
 /// drives that of the older cluster.
 final class SecondCluster {

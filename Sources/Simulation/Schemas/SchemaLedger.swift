@@ -1,5 +1,3 @@
-import Vocabulary
-
 /// What the registry has acknowledged.
 final class SchemaLedger {
     struct Entry {

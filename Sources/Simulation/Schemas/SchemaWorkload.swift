@@ -1,6 +1,5 @@
 import JSONValues
 import Messages
-import Vocabulary
 
 /// Concurrent users of the schema registry, and the final comparison with every broker.
 final class SchemaWorkload {

@@ -1,9 +1,7 @@
 import HashTreeCollections
 import Messages
 import Metadata
-import Records
 import Vocabulary
-import Wire
 
 /// Reads or writes the guarded topic as one user, and reports every outcome to the checker.
 final class GuardedTopicClient: ClientDriver {

@@ -4,7 +4,6 @@ import Cryptography
 import Messages
 import Synchronization
 import Vocabulary
-import Wire
 
 /// The users of a secured run. All use SASL/PLAIN, which costs no key derivation.
 enum SimulatedUser: String, CaseIterable {

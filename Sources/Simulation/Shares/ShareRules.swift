@@ -1,7 +1,6 @@
 import HashTreeCollections
 import Messages
 import Metadata
-import Vocabulary
 
 /// The settings of one share group.
 package struct ShareRules: Sendable {

@@ -1,6 +1,5 @@
 import Messages
 import Metadata
-import SimulatedDisk
 import Vocabulary
 
 /// What a run with an object store does after its random faults.

@@ -1,6 +1,5 @@
 import Messages
 import Records
-import Vocabulary
 
 /// Keeps repeating the only batches of several idempotent producers, long after they have left the local logs.
 final class LateRetrier: ClientDriver {

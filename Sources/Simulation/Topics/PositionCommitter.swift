@@ -1,5 +1,4 @@
 import Messages
-import Vocabulary
 
 /// Keeps a group's position at the last acknowledged record of one partition.
 final class PositionCommitter: ClientDriver {

@@ -1,5 +1,3 @@
-import Admin
-import Messages
 import Metadata
 import Vocabulary
 

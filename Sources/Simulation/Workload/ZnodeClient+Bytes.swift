@@ -1,4 +1,3 @@
-import Vocabulary
 import Wire
 import ZooKeeper
 

@@ -1,4 +1,3 @@
-import Vocabulary
 import ZooKeeper
 
 /// Nodes that only those may read and write who have shown a password: every other client has.

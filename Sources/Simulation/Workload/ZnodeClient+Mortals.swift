@@ -1,4 +1,3 @@
-import Vocabulary
 import ZooKeeper
 
 /// Nodes that go by themselves: containers, and nodes with a time to live; each has one child, now and then.

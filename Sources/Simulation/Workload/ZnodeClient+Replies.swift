@@ -1,4 +1,3 @@
-import Vocabulary
 import ZooKeeper
 
 /// What a client is told, and whether it may be so.

@@ -1,5 +1,3 @@
-import Vocabulary
-
 /// What the world's queue holds. A thing that concerns a life of a broker that is over is ignored.
 package enum Happening: Sendable {
     /// A loop of a broker takes its turn.

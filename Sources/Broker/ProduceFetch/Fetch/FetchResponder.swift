@@ -3,7 +3,6 @@ import Client
 import CommitLog
 import Messages
 import Partitions
-import Ports
 import Requests
 import Vocabulary
 

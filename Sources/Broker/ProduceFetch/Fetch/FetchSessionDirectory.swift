@@ -1,7 +1,6 @@
 import BrokerRuntime
 import Partitions
 import Synchronization
-import Vocabulary
 
 /// Finds consumers' fetch sessions across loops. A client may continue or close its session on a new connection.
 final class FetchSessionDirectory: Sendable {

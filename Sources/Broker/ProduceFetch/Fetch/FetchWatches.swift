@@ -1,8 +1,6 @@
 import BrokerRuntime
 import Partitions
-import Replication
 import Requests
-import Vocabulary
 
 /// Which fetches and fetch sessions of one loop wait for which partitions. A watch fires once.
 final class FetchWatches {

@@ -1,5 +1,3 @@
-import BrokerRuntime
-import Ports
 import RemoteLog
 import RemoteReads
 import Requests

@@ -1,4 +1,3 @@
-import BrokerRuntime
 import Client
 import Messages
 import Partitions

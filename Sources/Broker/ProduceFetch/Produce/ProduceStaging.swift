@@ -2,7 +2,6 @@ import BrokerRuntime
 import CommitLog
 import Partitions
 import Records
-import Vocabulary
 
 /// The record batches of one read burst, gathered per partition, and the requests they came with.
 ///

@@ -2,7 +2,6 @@ import CommitLog
 import Coordinators
 import Partitions
 import Records
-import Vocabulary
 
 /// Batches that would open a transaction in their partition, and wait until its coordinator has the partition in it: a transaction that its
 /// coordinator does not know of there would never end. Source: KIP-890.

@@ -1,7 +1,6 @@
 package import BrokerRuntime
 package import Metadata
 import Vocabulary
-package import Wire
 
 /// An API that changes the cluster. The broker that executes a request logs its changes when it responds.
 package protocol AuditedHandler: APIHandler {

@@ -1,4 +1,3 @@
-import BrokerRuntime
 import Partitions
 
 /// Decides when a connection moves to the data loop that executes its requests.

@@ -1,4 +1,3 @@
-import Authentication
 import BrokerRuntime
 import Client
 import Cryptography

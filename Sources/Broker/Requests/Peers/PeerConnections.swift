@@ -1,6 +1,5 @@
 package import BrokerRuntime
 package import Client
-import Cryptography
 import HashTreeCollections
 import Metadata
 import Partitions

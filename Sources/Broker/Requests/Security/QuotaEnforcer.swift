@@ -3,7 +3,6 @@ import Messages
 import Metadata
 import Partitions
 import Vocabulary
-import Wire
 
 /// The quotas that apply to a connection, resolved once for its principal and client id.
 final class ConnectionQuotas {

@@ -1,8 +1,6 @@
 package import BrokerRuntime
 package import CoordinatorRuntime
 package import Groups
-import Messages
-import Metadata
 package import Requests
 package import Vocabulary
 package import Wire

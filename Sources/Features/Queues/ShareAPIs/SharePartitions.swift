@@ -1,5 +1,4 @@
 import BrokerRuntime
-import CoordinatorRuntime
 import LogMaintenance
 import Metadata
 package import Partitions

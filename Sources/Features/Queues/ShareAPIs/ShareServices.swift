@@ -1,6 +1,5 @@
 import BrokerRuntime
 import CommitLog
-import CoordinatorRuntime
 import Messages
 import Metadata
 import Partitions

@@ -1,7 +1,6 @@
 import BrokerRuntime
 import Partitions
 import Requests
-import Vocabulary
 
 /// For the first data loop, which keeps the broker's copy of the registry current.
 enum SchemaMessage: LoopMessage {

@@ -1,10 +1,8 @@
 import BrokerRuntime
 package import Messages
-import Metadata
 import Requests
 package import SchemaRegistry
 import Synchronization
-import Vocabulary
 
 /// The registry's committed state at one offset of `_schemas`.
 final class SchemaSnapshot: Sendable {

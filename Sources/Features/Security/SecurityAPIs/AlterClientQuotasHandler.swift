@@ -2,7 +2,6 @@ import BrokerRuntime
 import Messages
 import Metadata
 import Requests
-import Replicas
 import Vocabulary
 
 /// AlterClientQuotas (49). The changes of one entity succeed or fail together. Source: KIP-546, KIP-612.

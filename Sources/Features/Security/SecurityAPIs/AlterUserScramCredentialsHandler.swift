@@ -1,10 +1,10 @@
-import BrokerCore
 import Authentication
+import BrokerCore
 import BrokerRuntime
 import Messages
 import Metadata
-import Requests
 import Replicas
+import Requests
 import Vocabulary
 
 /// AlterUserScramCredentials (51). The salted password, which is enough to log in, never leaves this handler: the

@@ -1,8 +1,8 @@
 import BrokerRuntime
 import Messages
 import Metadata
-import Requests
 import Replicas
+import Requests
 import Vocabulary
 
 /// CreateAcls (30). Creating an ACL that exists succeeds. Source: KIP-140, KIP-290.

@@ -2,8 +2,8 @@ import BrokerRuntime
 import Cryptography
 import Messages
 import Metadata
-import Requests
 import Replicas
+import Requests
 import Vocabulary
 
 /// CreateDelegationToken (38). Source: KIP-48, KIP-373 (tokens for other users).

@@ -1,8 +1,8 @@
 import BrokerRuntime
 import Messages
 import Metadata
-import Requests
 import Replicas
+import Requests
 import Vocabulary
 
 /// DeleteAcls (31). The controller applies the filters, so they also match ACLs that this broker has not seen yet.

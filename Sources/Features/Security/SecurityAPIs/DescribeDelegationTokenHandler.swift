@@ -1,8 +1,8 @@
 import BrokerRuntime
 import Messages
 import Metadata
-import Requests
 import Replicas
+import Requests
 import Vocabulary
 
 /// DescribeDelegationToken (41). The response holds each token's HMAC, so seeing a token is as good as owning it.

@@ -1,8 +1,8 @@
 import BrokerRuntime
 import Messages
 import Metadata
-import Requests
 import Replicas
+import Requests
 import Vocabulary
 
 /// ExpireDelegationToken (40): sets a token's expiry time, or with a negative period deletes it. Source: KIP-48.

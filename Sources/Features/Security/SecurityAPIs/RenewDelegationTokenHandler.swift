@@ -2,7 +2,6 @@ import BrokerRuntime
 import Messages
 import Metadata
 import Requests
-import Replicas
 import Vocabulary
 
 /// RenewDelegationToken (39): extends a token, at most to its maximum lifetime. Source: KIP-48.

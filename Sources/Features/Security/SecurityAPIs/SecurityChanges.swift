@@ -1,5 +1,4 @@
 import BrokerCore
-import BrokerRuntime
 import Metadata
 import Replicas
 import Vocabulary

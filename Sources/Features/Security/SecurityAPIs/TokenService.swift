@@ -1,8 +1,7 @@
-import BrokerCore
 import Authentication
+import BrokerCore
 import BrokerRuntime
 import Metadata
-import Requests
 import Replicas
 import Vocabulary
 

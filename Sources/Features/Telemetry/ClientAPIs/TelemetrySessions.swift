@@ -1,6 +1,5 @@
 import BrokerRuntime
 import Configuration
-import Metadata
 import Partitions
 package import Requests
 import Telemetry

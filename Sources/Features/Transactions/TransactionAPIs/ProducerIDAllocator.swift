@@ -2,7 +2,6 @@ import BrokerRuntime
 import Metadata
 import Partitions
 import Replicas
-import Vocabulary
 
 enum ProducerIDRequest: LoopMessage {
     /// One id, for an idempotent producer. Nil: the controller is unavailable.

@@ -1,7 +1,6 @@
 import BrokerRuntime
 import CLinux
 import Glibc
-import Vocabulary
 
 extension LoopThread {
     /// Serves one end of a socket pair as a Kafka connection whose client the HTTP server has already identified.

@@ -2,7 +2,6 @@ package import Assembly
 package import BrokerCore
 package import BrokerRuntime
 import Platform
-import Replicas
 import Synchronization
 import Vocabulary
 

@@ -3,7 +3,6 @@ package import Logging
 import Platform
 import Synchronization
 package import TLS
-import Vocabulary
 
 /// Logs why the transport closed connections. Each cause on each listener appears at most once a minute, so a
 /// flood of one kind neither fills the log nor hides another.

@@ -1,6 +1,5 @@
 import Messages
 import Metadata
-import Vocabulary
 
 /// Creates the topics of a liveness run, and elects preferred leaders on demand.
 final class LivenessAdmin: ClientDriver {

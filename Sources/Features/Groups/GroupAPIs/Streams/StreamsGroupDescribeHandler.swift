@@ -1,12 +1,9 @@
 import BrokerRuntime
 import CoordinatorRuntime
-import Coordinators
 import Groups
 package import Messages
-import Metadata
 import Requests
 import Vocabulary
-import Wire
 
 /// StreamsGroupDescribe (89). Source: KIP-1071.
 struct StreamsGroupDescribeHandler: APIHandler {

@@ -3,10 +3,8 @@ import CoordinatorRuntime
 import Coordinators
 import Groups
 import Messages
-import Metadata
 import Requests
 import Vocabulary
-import Wire
 
 /// StreamsGroupHeartbeat (88): joins, keeps and leaves a streams group, and creates its internal topics (KIP-1071).
 final class StreamsGroupHeartbeatHandler: APIHandler {

@@ -1,9 +1,7 @@
 import BrokerRuntime
-import CommitLog
 import Messages
 import Metadata
 import Partitions
-import Records
 import Replication
 import Requests
 import Vocabulary

@@ -1,6 +1,5 @@
 import BrokerRuntime
 import CommitLog
-import CoordinatorRuntime
 import LogMaintenance
 import Messages
 import Metadata

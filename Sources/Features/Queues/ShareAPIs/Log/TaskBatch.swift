@@ -1,5 +1,4 @@
 import Records
-import Shares
 import Vocabulary
 
 /// A record batch from the log, decompressed and indexed for delivering single records.

@@ -1,7 +1,6 @@
 import BrokerRuntime
 import Messages
 import Metadata
-import Partitions
 import Requests
 import Shares
 import Vocabulary

@@ -1,4 +1,3 @@
-import BrokerRuntime
 import Metadata
 import Requests
 import Shares

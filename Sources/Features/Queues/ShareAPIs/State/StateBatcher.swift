@@ -1,5 +1,4 @@
 import BrokerRuntime
-import CoordinatorRuntime
 import Requests
 import Vocabulary
 import Wire

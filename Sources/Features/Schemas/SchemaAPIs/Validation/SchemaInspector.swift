@@ -2,7 +2,6 @@ package import BrokerRuntime
 package import ProduceFetch
 package import Records
 package import Requests
-import SchemaModel
 package import Vocabulary
 
 /// Validates produced batches against their schemas. One thread uses it at a time.

@@ -1,8 +1,6 @@
 import BrokerRuntime
 import Messages
 import Requests
-import Transactions
-import Vocabulary
 
 /// EndTxn (26). Responds when the outcome is committed; the markers follow. Source: KIP-98, KIP-890.
 struct EndTxnHandler: APIHandler {
