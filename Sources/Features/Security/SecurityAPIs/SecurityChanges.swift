@@ -1,4 +1,4 @@
-import BrokerRuntime
+import BrokerCore
 import Metadata
 import Replicas
 import Vocabulary
@@ -12,6 +12,8 @@ extension MetadataError {
 struct SecurityChanges {
     let loop: ControlEnvironment
     let controller: ControllerClient
+
+    init(_ services: ControlServices) { (loop, controller) = (services.loop, services.controller) }
 
     func submit(
         _ command: SecurityCommand, completion: @escaping (Result<SecurityReply, MetadataError>) -> Void

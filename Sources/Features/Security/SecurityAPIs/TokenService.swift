@@ -1,7 +1,7 @@
 import Authentication
+import BrokerCore
 import BrokerRuntime
 import Metadata
-import Requests
 import Replicas
 import Vocabulary
 
@@ -19,9 +19,9 @@ final class TokenService {
     private var indexedGeneration: Int = 0
     private var nextWarning: Instant = Instant(nanoseconds: 0)
 
-    init(loop: ControlEnvironment, controller: ControllerClient) {
-        self.loop = loop
-        changes = SecurityChanges(loop: loop, controller: controller)
+    init(_ services: ControlServices) {
+        loop = services.loop
+        changes = SecurityChanges(services)
     }
 
     /// A token must not be able to create or extend tokens, or it would never expire.
