@@ -13,9 +13,7 @@ struct ErrorCodeRenderer {
     private func render(_ structure: StructModel, value: String, depth: Int, _ out: inout SourceText) {
         let versions = StructRenderer(structure: structure, codecAttribute: "", flexibleFrom: nil)
         for field in structure.fields where holdsErrorCode(field) {
-            if let condition = versions.condition(field.versions, within: structure.span) {
-                out.block("if \(condition)") { out in render(field, of: value, depth: depth, &out) }
-            } else {
+            out.block(if: versions.condition(field.versions, within: structure.span)) { out in
                 render(field, of: value, depth: depth, &out)
             }
         }

@@ -1,81 +1,93 @@
 // What the resolver makes of the parsed files: everything named is found, every type is known, versions agree.
 
 /// All schemas together.
-package struct ProtocolModel {
-    package var apis: [ApiModel] = []  // By key.
-    package var records: [RecordModel] = []  // By file.
+struct ProtocolModel {
+    var apis: [ApiModel] = []  // By key.
+    var records: [RecordModel] = []  // By file.
 }
 
 /// One API: its request and its response.
-package struct ApiModel {
-    package var key: Int
-    package var name: String
-    package var request: MessageModel
-    package var response: MessageModel
+struct ApiModel {
+    var key: Int
+    var name: String
+    var request: MessageModel
+    var response: MessageModel
 }
 
 /// What is stored in one kind of record: a coordinator's key and value, or one structure.
-package struct RecordModel {
-    package var name: String
-    package var messages: [MessageModel]
+struct RecordModel {
+    var name: String
+    var messages: [MessageModel]
 }
 
 /// A message with the structures that it is made of, flat.
-package struct MessageModel {
-    package var name: String
+struct MessageModel {
+    var name: String
     /// What it is, for the doc comment: `request of api 12`.
-    package var role: String
-    package var validVersions: ClosedRange<Int>
+    var role: String
+    var validVersions: ClosedRange<Int>
     /// Without a last version that may still change.
-    package var stableVersions: ClosedRange<Int>
+    var stableVersions: ClosedRange<Int>
     /// Nil when no version is flexible.
-    package var flexibleFrom: Int?
-    package var recordType: Int?
-    package var body: StructModel
-    package var structs: [StructModel]
-    package var comment: [String]
+    var flexibleFrom: Int?
+    var recordType: Int?
+    var body: StructModel
+    var structs: [StructModel]
+    var comment: [String]
 }
 
 /// A structure: the message itself, or one within it.
-package struct StructModel {
-    package var name: String
+struct StructModel {
+    var name: String
     /// What errors name: `MetadataRequest.topics`.
-    package var path: String
+    var path: String
     /// The versions in which it can be met: no code is needed for others.
-    package var span: ClosedRange<Int>
-    package var fields: [FieldModel]
+    var span: ClosedRange<Int>
+    var fields: [FieldModel]
     /// Whether it is compared with its default, as the value of a tagged field. Only these are Equatable: for
     /// all structures it would be a fifth of the room's code.
-    package var isCompared = false
+    var isCompared = false
 }
 
-package struct FieldModel {
-    package var name: String
-    package var type: FieldType
-    package var versions: VersionRange
-    package var nullable: VersionRange
-    package var tag: Tag?
-    package var isIgnorable: Bool
-    package var defaultValue: DefaultValue
-    package var comment: [String]
+struct FieldModel {
+    var name: String
+    var type: FieldType
+    var versions: VersionRange
+    var nullable: VersionRange
+    var tag: Tag?
+    var isIgnorable: Bool
+    var defaultValue: DefaultValue
+    var comment: [String]
 
-    package struct Tag {
-        package var number: Int
-        package var versions: VersionRange
+    struct Tag {
+        var number: Int
+        var versions: VersionRange
     }
-    package var isNullable: Bool { !nullable.isEmpty }
+    var isNullable: Bool { !nullable.isEmpty }
 }
 
-package indirect enum FieldType: Equatable, Sendable {
+indirect enum FieldType: Equatable, Sendable {
     case bool, int8, int16, int32, int64, uint16, uint32, float64, uuid
     case string
     /// `bytes`, and `records` too: what lies in them is another room's matter.
     case bytes
     case structure(String)
     case array(FieldType, elementSizeMin: Int)
+
+    /// The size of all values of a type, where it is the same for all.
+    var fixedSize: Int? {
+        switch self {
+        case .bool, .int8: 1
+        case .int16, .uint16: 2
+        case .int32, .uint32: 4
+        case .int64, .float64: 8
+        case .uuid: 16
+        case .string, .bytes, .structure, .array: nil
+        }
+    }
 }
 
-package enum DefaultValue: Equatable {
+enum DefaultValue: Equatable {
     case null
     /// Zero, false, no elements, no characters, all fields at their defaults.
     case empty

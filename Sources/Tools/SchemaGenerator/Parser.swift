@@ -1,6 +1,6 @@
 /// Reads a schema file. A line is a declaration or a field; two spaces of indentation put it below another;
 /// `#` begins a comment, which goes to the declaration that follows.
-package struct Parser {
+struct Parser {
     private struct Line {
         let number: Int
         let depth: Int
@@ -14,7 +14,7 @@ package struct Parser {
 
     private init(file: String) { self.file = file }
 
-    package static func parse(_ text: String, file: String) throws(SchemaError) -> SchemaFile {
+    static func parse(_ text: String, file: String) throws(SchemaError) -> SchemaFile {
         var parser = Parser(file: file)
         try parser.split(text)
         return try parser.parseFile()

@@ -1,6 +1,6 @@
 /// Turns parsed files into the model: finds structures, checks what the parser could not see, works out in which
 /// versions each structure can be met and how small it can be.
-package struct Resolver {
+struct Resolver {
     /// Structures of one message by name, and the path by which errors call them.
     private struct Structure {
         let line: StructLine
@@ -13,7 +13,6 @@ package struct Resolver {
     private let message: MessageLine
     private let span: ClosedRange<Int>
     private var structures: [String: Structure] = [:]
-    private var order: [String] = []
 
     private init(file: String, message: MessageLine) throws(SchemaError) {
         guard let last = message.versions.last, last >= message.versions.first else {
@@ -26,7 +25,7 @@ package struct Resolver {
         self.span = 0...last
     }
 
-    package static func resolve(_ files: [SchemaFile]) throws(SchemaError) -> ProtocolModel {
+    static func resolve(_ files: [SchemaFile]) throws(SchemaError) -> ProtocolModel {
         var model = ProtocolModel()
         var names: Set<String> = []
         for file in files {
@@ -67,7 +66,7 @@ package struct Resolver {
         let body = StructLine(line: line.line, name: line.name, fields: line.fields)
         try resolver.spread(body, over: resolver.span)
         var structs: [StructModel] = []
-        for name in resolver.order.sorted() {
+        for name in resolver.structures.keys.sorted() {
             guard let structure = resolver.structures[name], let span = structure.span else { continue }
             structs.append(try resolver.model(structure.line, path: structure.path, span: span))
         }
@@ -113,7 +112,6 @@ package struct Resolver {
             throw error(structure.line, "structure '\(structure.name)' exists already in '\(message.name)'")
         }
         structures[structure.name] = Structure(line: structure, path: path)
-        order.append(structure.name)
     }
 
     /// Finds the structures that are declared where they are used.
@@ -242,19 +240,12 @@ package struct Resolver {
 
     /// The fewest bytes that an array's element takes in any of the versions.
     private func elementSizeMin(_ type: FieldType, in span: ClosedRange<Int>) -> Int {
-        var least = Int.max
-        for version in span { least = min(least, sizeMin(type, version)) }
-        return least
+        span.map { sizeMin(type, $0) }.min()!
     }
 
     private func sizeMin(_ type: FieldType, _ version: Int) -> Int {
         let isFlexible = message.flexible.contains(version)
         switch type {
-        case .bool, .int8: return 1
-        case .int16, .uint16: return 2
-        case .int32, .uint32: return 4
-        case .int64, .float64: return 8
-        case .uuid: return 16
         case .string: return isFlexible ? 1 : 2
         case .bytes, .array: return isFlexible ? 1 : 4
         case .structure(let name):
@@ -271,6 +262,7 @@ package struct Resolver {
                 }
             }
             return size
+        default: return type.fixedSize!
         }
     }
 

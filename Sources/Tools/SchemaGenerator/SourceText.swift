@@ -20,4 +20,9 @@ struct SourceText {
         depth -= 1
         line("}")
     }
+
+    /// Without a condition, only the body.
+    mutating func block(if condition: String?, _ body: (inout SourceText) -> Void) {
+        if let condition { block("if \(condition)", body) } else { body(&self) }
+    }
 }

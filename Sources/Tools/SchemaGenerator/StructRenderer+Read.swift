@@ -1,39 +1,9 @@
 extension StructRenderer {
     func renderRead(_ out: inout SourceText) {
         let head = "package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError)"
-        out.line(codecAttribute)
-        out.block(head) { out in
-            out.lines(flexibleLocal)
-            for group in grouped(plainFields) {
-                if let condition = group.condition {
-                    out.block("if \(condition)") { out in
-                        for field in group.fields { renderRead(field, &out) }
-                    }
-                } else {
-                    for field in group.fields { renderRead(field, &out) }
-                }
-            }
-            switch flexible {
-            case "false": break
-            case "true": renderTags(&out)
-            default: out.block("if flexible") { out in renderTags(&out) }
-            }
-        }
-    }
-
-    private func renderRead(_ field: FieldModel, _ out: inout SourceText) {
-        switch nullability(field) {
-        case .always:
-            out.line("self.\(field.name) = try \(reader(field, nullable: true, flexible: flexible))")
-        case .never:
-            out.line("self.\(field.name) = try \(reader(field, nullable: false, flexible: flexible))")
-        case .sometimes(let condition):
-            out.line("if \(condition) {")
-            out.line("    self.\(field.name) = try \(reader(field, nullable: true, flexible: flexible))")
-            out.line("} else {")
-            out.line("    self.\(field.name) = try \(reader(field, nullable: false, flexible: flexible))")
-            out.line("}")
-        }
+        renderCodec(
+            head, &out, statement: { "self.\($0.name) = try \(reader($0, nullable: $1, flexible: flexible))" },
+            tags: renderTags)
     }
 
     private func renderTags(_ out: inout SourceText) {
@@ -60,15 +30,8 @@ extension StructRenderer {
         let structReader = field.tag == nil ? "readNullableStruct" : "readTaggedStruct"
         let compact = "flexible: \(flexible), \(label(field))"
         switch field.type {
-        case .bool: return "readBool(frame, &at, \(label(field)))"
-        case .int8: return "readInt8(frame, &at, \(label(field)))"
-        case .int16: return "readInt16(frame, &at, \(label(field)))"
-        case .int32: return "readInt32(frame, &at, \(label(field)))"
-        case .int64: return "readInt64(frame, &at, \(label(field)))"
-        case .uint16: return "readUInt16(frame, &at, \(label(field)))"
-        case .uint32: return "readUInt32(frame, &at, \(label(field)))"
-        case .float64: return "readFloat64(frame, &at, \(label(field)))"
-        case .uuid: return "readUUID(frame, &at, \(label(field)))"
+        case .bool, .int8, .int16, .int32, .int64, .uint16, .uint32, .float64, .uuid:
+            return "read\(codecName(ofScalar: field.type))(frame, &at, \(label(field)))"
         case .string: return "read\(null)String(frame, &at, \(compact))"
         case .bytes: return "read\(null)Bytes(frame, &at, \(compact))"
         case .structure(let name):

@@ -13,16 +13,12 @@ extension StructRenderer {
         var constant = 0
         var body = SourceText()
         for group in grouped(plainFields) {
-            let fixed = group.fields.compactMap { fixedSize($0.type) }.reduce(0, +)
-            let varying = group.fields.filter { fixedSize($0.type) == nil }
+            let fixed = group.fields.compactMap { $0.type.fixedSize }.reduce(0, +)
+            let varying = group.fields.filter { $0.type.fixedSize == nil }
                 .map { "size += \(size($0, flexible: flexible))" }
             let lines = (fixed > 0 && group.condition != nil ? ["size += \(fixed)"] : []) + varying
-            if let condition = group.condition {
-                body.block("if \(condition)") { $0.lines(lines) }
-            } else {
-                constant += fixed
-                body.lines(lines)
-            }
+            if group.condition == nil { constant += fixed }
+            body.block(if: group.condition) { $0.lines(lines) }
         }
         switch flexible {
         case "false": break
@@ -75,7 +71,7 @@ extension StructRenderer {
         case .array(.uuid, _): return "uuidsSize(\(value), flexible: \(flexible))"
         case .array(.structure, _): return "arraySize(\(value), version: version, flexible: \(flexible))"
         case .array: return "integersSize(\(value), flexible: \(flexible))"
-        default: return String(fixedSize(field.type) ?? 0)
+        default: return String(field.type.fixedSize ?? 0)
         }
     }
 
@@ -83,37 +79,7 @@ extension StructRenderer {
 
     func renderWrite(_ out: inout SourceText) {
         let head = "package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16)"
-        out.line(codecAttribute)
-        out.block(head) { out in
-            out.lines(flexibleLocal)
-            for group in grouped(plainFields) {
-                if let condition = group.condition {
-                    out.block("if \(condition)") { out in
-                        for field in group.fields { renderWrite(field, &out) }
-                    }
-                } else {
-                    for field in group.fields { renderWrite(field, &out) }
-                }
-            }
-            switch flexible {
-            case "false": break
-            case "true": renderTagWrites(&out)
-            default: out.block("if flexible") { out in renderTagWrites(&out) }
-            }
-        }
-    }
-
-    private func renderWrite(_ field: FieldModel, _ out: inout SourceText) {
-        switch nullability(field) {
-        case .always: out.line(writer(field, nullable: true, flexible: flexible))
-        case .never: out.line(writer(field, nullable: false, flexible: flexible))
-        case .sometimes(let condition):
-            out.line("if \(condition) {")
-            out.line("    \(writer(field, nullable: true, flexible: flexible))")
-            out.line("} else {")
-            out.line("    \(writer(field, nullable: false, flexible: flexible))")
-            out.line("}")
-        }
+        renderCodec(head, &out, statement: { writer($0, nullable: $1, flexible: flexible) }, tags: renderTagWrites)
     }
 
     private func renderTagWrites(_ out: inout SourceText) {
@@ -138,15 +104,8 @@ extension StructRenderer {
         let null = nullable ? "Nullable" : ""
         let structWriter = field.tag == nil ? "writeNullableStruct" : "writeTaggedStruct"
         switch field.type {
-        case .bool: return "writeBool(\(plain), out, &at)"
-        case .int8: return "writeInt8(\(plain), out, &at)"
-        case .int16: return "writeInt16(\(plain), out, &at)"
-        case .int32: return "writeInt32(\(plain), out, &at)"
-        case .int64: return "writeInt64(\(plain), out, &at)"
-        case .uint16: return "writeUInt16(\(plain), out, &at)"
-        case .uint32: return "writeUInt32(\(plain), out, &at)"
-        case .float64: return "writeFloat64(\(plain), out, &at)"
-        case .uuid: return "writeUUID(\(plain), out, &at)"
+        case .bool, .int8, .int16, .int32, .int64, .uint16, .uint32, .float64, .uuid:
+            return "write\(codecName(ofScalar: field.type))(\(plain), out, &at)"
         case .string: return "write\(null)String(\(orEmpty("\"\"")), out, &at, flexible: \(flexible))"
         case .bytes: return "write\(null)Bytes(\(orEmpty("[]")), out, &at, flexible: \(flexible))"
         case .structure:

@@ -73,64 +73,24 @@ struct StructRenderer {
         return condition(VersionRange(first: first, last: field.versions.last), within: low...span.upperBound)
     }
 
-    /// Whether a field may be null in all of the versions that have it, in some, or in none.
-    enum Nullability { case always, sometimes(String), never }
-
-    func nullability(_ field: FieldModel) -> Nullability {
-        guard let reach = field.versions.clamped(to: span) else { return .never }
-        if field.nullable.covers(reach) { return .always }
-        guard field.nullable.clamped(to: reach) != nil else { return .never }
-        return .sometimes(condition(field.nullable, within: reach)!)
-    }
-
-    /// The size of all values of a type, where it is the same for all.
-    func fixedSize(_ type: FieldType) -> Int? {
-        switch type {
-        case .bool, .int8: 1
-        case .int16, .uint16: 2
-        case .int32, .uint32: 4
-        case .int64, .float64: 8
-        case .uuid: 16
-        case .string, .bytes, .structure, .array: nil
-        }
-    }
-
     /// An expression that is true when a field has its default value.
     func isDefault(_ field: FieldModel) -> String {
         let value = "self.\(field.name)"
-        switch field.defaultValue {
-        case .null: return "\(value) == nil"
-        case .integer(let text): return "\(value) == \(text)"
-        case .bool: return value
-        case .string(let text): return "\(value) == \(text)"
-        case .empty: break
-        }
-        switch field.type {
-        case .bool: return "!\(value)"
-        case .uuid: return "\(value) == UUID128.zero"
-        case .string, .bytes, .array:
+        switch (field.type, field.defaultValue) {
+        case (.bool, _): return field.defaultValue == .empty ? "!\(value)" : value
+        case (.string, .empty), (.bytes, .empty), (.array, .empty):
             return field.isNullable ? "\(value)?.isEmpty ?? true" : "\(value).isEmpty"
-        case .structure(let name): return "\(value) == \(name)()"
-        default: return "\(value) == 0"
+        default: return "\(value) == \(initialValue(field))"
         }
     }
 
     func isNotDefault(_ field: FieldModel) -> String {
         let value = "self.\(field.name)"
-        switch field.defaultValue {
-        case .null: return "\(value) != nil"
-        case .integer(let text): return "\(value) != \(text)"
-        case .bool: return "!\(value)"
-        case .string(let text): return "\(value) != \(text)"
-        case .empty: break
-        }
-        switch field.type {
-        case .bool: return value
-        case .uuid: return "\(value) != UUID128.zero"
-        case .string, .bytes, .array:
+        switch (field.type, field.defaultValue) {
+        case (.bool, _): return field.defaultValue == .empty ? value : "!\(value)"
+        case (.string, .empty), (.bytes, .empty), (.array, .empty):
             return field.isNullable ? "\(value)?.isEmpty != true" : "!\(value).isEmpty"
-        case .structure(let name): return "\(value) != \(name)()"
-        default: return "\(value) != 0"
+        default: return "\(value) != \(initialValue(field))"
         }
     }
 
@@ -190,5 +150,39 @@ struct StructRenderer {
     private func spelled(_ versions: VersionRange) -> String {
         guard let last = versions.last else { return "\(versions.first)+" }
         return last == versions.first ? "\(last)" : "\(versions.first)-\(last)"
+    }
+
+    /// The body of a reader or a writer: the plain fields by version, and then the tagged ones.
+    func renderCodec(
+        _ head: String, _ out: inout SourceText, statement: (FieldModel, _ nullable: Bool) -> String,
+        tags: (inout SourceText) -> Void
+    ) {
+        out.line(codecAttribute)
+        out.block(head) { out in
+            out.lines(flexibleLocal)
+            for group in grouped(plainFields) {
+                out.block(if: group.condition) { out in
+                    for field in group.fields { render(field, &out, statement) }
+                }
+            }
+            if flexible != "false" { out.block(if: flexible == "true" ? nil : flexible, tags) }
+        }
+    }
+
+    private func render(_ field: FieldModel, _ out: inout SourceText, _ statement: (FieldModel, Bool) -> String) {
+        guard let reach = field.versions.clamped(to: span), field.nullable.clamped(to: reach) != nil else {
+            return out.line(statement(field, false))
+        }
+        guard let condition = condition(field.nullable, within: reach) else { return out.line(statement(field, true)) }
+        out.line("if \(condition) {")
+        out.line("    \(statement(field, true))")
+        out.line("} else {")
+        out.line("    \(statement(field, false))")
+        out.line("}")
+    }
+
+    /// As in `readInt32` and `writeInt32`.
+    func codecName(ofScalar type: FieldType) -> String {
+        type == .float64 ? "Float64" : type == .uuid ? "UUID" : swiftType(type)
     }
 }

@@ -1,19 +1,19 @@
 /// The versions in which something exists: `3`, `0-4`, `2+`, or `none`.
-package struct VersionRange: Equatable, Sendable {
-    package let first: Int
+struct VersionRange: Equatable, Sendable {
+    let first: Int
     /// Nil when there is no last.
-    package let last: Int?
+    let last: Int?
 
-    package init(first: Int, last: Int?) {
+    init(first: Int, last: Int?) {
         self.first = first
         self.last = last
     }
 
-    package static let none = VersionRange(first: 1, last: 0)
-    package var isEmpty: Bool { last.map { $0 < first } ?? false }
+    static let none = VersionRange(first: 1, last: 0)
+    var isEmpty: Bool { last.map { $0 < first } ?? false }
 
     /// - Returns: nil when `text` is none of the four forms.
-    package init?(_ text: Substring) {
+    init?(_ text: Substring) {
         if text == "none" {
             self = .none
         } else if text.hasSuffix("+") {
@@ -31,17 +31,17 @@ package struct VersionRange: Equatable, Sendable {
         guard first >= 0 else { return nil }
     }
 
-    package func contains(_ version: Int) -> Bool {
+    func contains(_ version: Int) -> Bool {
         version >= first && (last.map { version <= $0 } ?? true)
     }
 
     /// Whether every version of `span` is within.
-    package func covers(_ span: ClosedRange<Int>) -> Bool {
+    func covers(_ span: ClosedRange<Int>) -> Bool {
         contains(span.lowerBound) && contains(span.upperBound)
     }
 
     /// The versions of `span` that are within; nil when there are none.
-    package func clamped(to span: ClosedRange<Int>) -> ClosedRange<Int>? {
+    func clamped(to span: ClosedRange<Int>) -> ClosedRange<Int>? {
         let low = max(first, span.lowerBound)
         let high = min(last ?? span.upperBound, span.upperBound)
         return low <= high ? low...high : nil
