@@ -151,6 +151,7 @@ let modules: [Module] = [
     Module("Features/Znodes/Znodes", uses: "Authentication BrokerCore BrokerRuntime CCrypto Configuration Consensus Coordination Cryptography HashTreeCollections Metadata MetadataLog Partitions Peers Ports Quorum Vocabulary Wire ZooKeeper"),
 
     Module("Host/CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
+    Module("Host/ConfigSources", optimize: .off, uses: "Authentication Configuration HTTPClients JSONValues Metadata Platform Principals TLS Vocabulary"),
     Module("Host/HTTPClients", optimize: .cold, uses: "Platform TLS Vocabulary"),
     Module("Host/HTTPServing", uses: "CEvent Host Platform TLS Vocabulary"),
     Module("Host/Host", uses: "Assembly BrokerCore BrokerRuntime CLinux Logging Metadata Partitions Platform Ports Replicas TLS Vocabulary"),
@@ -161,8 +162,8 @@ let modules: [Module] = [
     Module("Server/Assembly", optimize: .size, uses: "AdminAPIs BrokerCore BrokerRuntime ClientAPIs ClusterAPIs CommitLog Configuration GroupAPIs Groups HealthChecks Journal LinkMonitoring Metadata Partitions Ports ProduceFetch Quorum RemoteLog Replicas Requests SchemaAPIs SchemaConfiguration SecurityAPIs ShareAPIs Shares Telemetry Tiering TransactionAPIs Transactions Vocabulary Znodes"),
     Module("Server/CAssets", kind: .c, data: "console report openapi.json"),
     Module("Server/CSearch", kind: .c),
-    Module("Server/Server", optimize: .off, uses: "Assembly Authentication BrokerCore BrokerRuntime CLinux CommitLog Configuration CoreProperties Cryptography HTTPClients HTTPServing Host JSONValues Logging Messages Metadata MetadataLog ObjectStores Partitions Platform Ports Principals RemoteLog Replicas SchemaConfiguration SecurityAPIs TLS Telemetry Vocabulary Znodes"),
-    Module("Server/WebConsole", optimize: .cold, uses: "Admin Authentication BrokerCore BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Configuration Coordination CoreProperties Cryptography HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions PlacementAdmin Platform Records SchemaAPIs SchemaClient SchemaModel SchemaRegistry Schemas SecurityAdmin Server Shares Telemetry Vocabulary Wire Znodes"),
+    Module("Server/Server", optimize: .off, uses: "Assembly Authentication BrokerCore BrokerRuntime CLinux CommitLog ConfigSources Configuration CoreProperties Cryptography Groups HTTPClients HTTPServing Host Logging Messages Metadata MetadataLog ObjectStores Partitions Platform Ports Principals RemoteLog Replicas SchemaConfiguration SecurityAPIs TLS Telemetry Vocabulary Znodes"),
+    Module("Server/WebConsole", optimize: .cold, uses: "Admin Authentication BrokerCore BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Configuration Coordination CoreProperties Cryptography HTTPClients HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions PlacementAdmin Platform Records SchemaAPIs SchemaClient SchemaModel SchemaRegistry Schemas SecurityAdmin Server Shares Telemetry Vocabulary Wire Znodes"),
 
     Module("Clients/Admin", optimize: .off, uses: "Client Messages Records Vocabulary Wire"),
     Module("Clients/Client", optimize: .size, uses: "Authentication Cryptography Messages Records Vocabulary Wire ZooKeeper"),
@@ -179,7 +180,7 @@ let modules: [Module] = [
     Module("Tools/BenchLoad", uses: "Client ClientRuntime Histogram Messages Records TLS Vocabulary Wire ZooKeeper"),
     Module("Tools/BenchTool", optimize: .off, uses: "Admin ArgumentParser Authentication BenchLoad CAssets CJansson CLinux CVersion Client ClientRuntime CommandSupport Cryptography JSONValues Messages Platform Vocabulary ZooKeeper"),
     Module("Tools/CSingleThread", kind: .c),
-    Module("Tools/CommandSupport", optimize: .off, uses: "Admin ArgumentParser Assembly Authentication Client ClientRuntime ClientSessions Configuration CoreProperties JSONValues Messages Metadata Records SecurityAdmin Server TLS Vocabulary Wire ZooKeeper"),
+    Module("Tools/CommandSupport", optimize: .off, uses: "Admin ArgumentParser Authentication Client ClientRuntime ClientSessions ConfigSources Configuration CoreProperties JSONValues Messages Metadata Records SecurityAdmin TLS Vocabulary Wire ZooKeeper"),
     Module("Tools/MirrorCopy", uses: "Admin Client Messages Records Vocabulary Wire"),
     Module("Tools/MirrorTool", optimize: .off, uses: "Admin ArgumentParser Assembly BrokerRuntime Client ClientRuntime CommandSupport Configuration Coordinators CoreProperties HTTPServing Host JSONValues Messages Metadata MirrorCopy Platform Records SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares TLS Vocabulary Wire"),
     Module("Tools/QueueTool", optimize: .cold, uses: "Admin ArgumentParser CLinux Client ClientRuntime ClientSessions CommandSupport Configuration CoreProperties JSONValues Messages Metadata Records Shares Vocabulary"),

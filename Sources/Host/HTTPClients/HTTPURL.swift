@@ -1,4 +1,4 @@
-package struct HTTPURL: Sendable {
+package struct HTTPURL: Equatable, Sendable {
     package struct Origin: Hashable, Sendable {
         package let usesTLS: Bool
         package let host: String

@@ -42,7 +42,7 @@ package enum Text {
         return bytes
     }
 
-    private static func percentEncoded(_ text: String, except plain: String = "-_.~") -> String {
+    package static func percentEncoded(_ text: String, except plain: String = "-_.~") -> String {
         text.utf8.map { byte -> String in
             isAlphanumeric(byte) || plain.utf8.contains(byte)
                 ? String(UnicodeScalar(byte)) : "%" + hex([byte]).uppercased()
@@ -51,5 +51,13 @@ package enum Text {
 
     private static func isAlphanumeric(_ byte: UInt8) -> Bool {
         (byte >= 0x30 && byte <= 0x39) || (byte | 0x20 >= 0x61 && byte | 0x20 <= 0x7A)
+    }
+
+    /// Nil if a % lacks its two hexadecimal digits.
+    package static func strictlyPercentDecoded(_ text: Substring) -> [UInt8]? {
+        let escapes = text.utf8.split(separator: UInt8(ascii: "%"), omittingEmptySubsequences: false)
+            .dropFirst()
+        let isHex = { (byte: UInt8) in Character(Unicode.Scalar(byte)).isHexDigit }
+        return escapes.allSatisfy { $0.prefix(2).count(where: isHex) == 2 } ? percentDecoded(text) : nil
     }
 }

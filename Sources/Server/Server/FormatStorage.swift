@@ -26,7 +26,7 @@ final class FormatStorage {
         self.member = member
         let disks = member.settings.logDirs.map(ReadOnlyDisk.init)
         if let refusal = disks.compactMap(DirectoryOwnership.kafkaRefusal).first {
-            throw SettingsProblems(problems: [SettingsProblem(place: member.file, message: refusal)])
+            throw SettingsProblems(place: member.file, message: refusal)
         }
         do {
             for (path, disk) in zip(member.settings.logDirs, disks) {
@@ -60,7 +60,7 @@ final class FormatStorage {
 
     private static func problems(_ error: any Error, _ member: StorageFormat.Member) -> SettingsProblems {
         let why = (error as? DiskError).map { $0.detail.isEmpty ? "\($0)" : $0.detail } ?? "\(error)"
-        return SettingsProblems(problems: [SettingsProblem(place: member.file, message: why)])
+        return SettingsProblems(place: member.file, message: why)
     }
 
     private var nodeID: BrokerID { BrokerID(member.settings.nodeID) }
@@ -170,10 +170,7 @@ final class FormatStorage {
             do {
                 try body(directory)
             } catch {
-                throw SettingsProblems(problems: [
-                    SettingsProblem(
-                        place: member.file, message: "\(directory.path) cannot be formatted: \(error)")
-                ])
+                throw SettingsProblems(place: member.file, message: "\(directory.path) cannot be formatted: \(error)")
             }
         }
     }

@@ -23,9 +23,7 @@ extension BrokerSettings {
                 let message =
                     "both \(path) and \(first) hold a metadata log (__cluster_metadata-0). Compare them with "
                     + "'needletail log dump', and move the outdated one out of its directory"
-                throw SettingsProblems(problems: [
-                    SettingsProblem(place: "metadata.log.dir", message: message)
-                ])
+                throw SettingsProblems(place: "metadata.log.dir", message: message)
             }
             settings.warnings.append(
                 LogLine(

@@ -130,7 +130,7 @@ package final class Node: Sendable {
         switch reactor.gate.wait() {
         case .stopped: return false
         case .failed(let error):
-            throw SettingsProblems(problems: [SettingsProblem(place: "broker", message: error.description)])
+            throw SettingsProblems(place: "broker", message: error.description)
         case .up: break
         }
         watcher.checkNow()
@@ -237,7 +237,7 @@ package final class Node: Sendable {
             try reactor.startMetadataLoops(start, recoveryThreads: threads)
             return start.features
         } catch {
-            throw SettingsProblems(problems: [SettingsProblem(place: "log.dirs", message: error.description)])
+            throw SettingsProblems(place: "log.dirs", message: error.description)
         }
     }
 
@@ -248,7 +248,7 @@ package final class Node: Sendable {
             try DirectoryCheck.run(
                 config: settings.broker, disks: settings.logDirs.map(ReadOnlyDisk.init), journals: settings.journalDirs.map(ReadOnlyDisk.init))
         } catch {
-            throw SettingsProblems(problems: [SettingsProblem(place: "log.dirs", message: error.description)])
+            throw SettingsProblems(place: "log.dirs", message: error.description)
         }
     }
 
@@ -302,8 +302,7 @@ package final class Node: Sendable {
             } catch {
                 release(Array(open.values))
                 let why = error.detail.isEmpty ? "\(error)" : error.detail
-                throw SettingsProblems(
-                    problems: [SettingsProblem(place: "log.journal.dirs", message: "cannot use \(path): \(why)")])
+                throw SettingsProblems(place: "log.journal.dirs", message: "cannot use \(path): \(why)")
             }
         }
         return journals
@@ -333,7 +332,7 @@ package final class Node: Sendable {
 }
 
 extension BrokerSettings {
-    fileprivate func authenticatesClients(of listener: Listener) -> Bool {
+    func authenticatesClients(of listener: Listener) -> Bool {
         let security = broker.security[listener.name]
         let needsCertificate = tls.contains { $0.name == listener.name && $0.settings.clientAuthentication == .required }
         return !security.allowsPlaintext && (security.securityProtocol.usesSASL || needsCertificate)

@@ -14,7 +14,9 @@ import Vocabulary
 struct StaticVoters {
     private let places: [QuorumSettings.Place]
 
-    init(_ settings: BrokerSettings) { places = settings.staticVoters }
+    init(_ settings: BrokerSettings) {
+        places = settings.broker[QuorumProperties.voters].compactMap(QuorumSettings.Place.init(voter:))
+    }
 
     var isEmpty: Bool { places.isEmpty }
 
@@ -42,14 +44,6 @@ struct StaticVoters {
         return UUID128(
             high: word(digest[0..<8]) & 0x7FFF_FFFF_FFFF_0FFF | 0x8000,
             low: word(digest[8..<16]) & 0x3FFF_FFFF_FFFF_FFFF | 0x8000_0000_0000_0000)
-    }
-}
-
-extension BrokerSettings {
-    /// The entries of `controller.quorum.voters`, including this node's own.
-    var staticVoters: [QuorumSettings.Place] {
-        broker[QuorumProperties.voters].compactMap(
-            QuorumSettings.Place.init(voter:))
     }
 }
 

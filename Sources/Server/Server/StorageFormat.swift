@@ -191,10 +191,7 @@ package struct StorageFormat {
                     continue
                 }
                 if other.id != id {
-                    try refuse([
-                        SettingsProblem(
-                            place: place, message: "cluster.id is \(id), but \(other.place) has \(other.id)")
-                    ])
+                    throw SettingsProblems(place: place, message: "cluster.id is \(id), but \(other.place) has \(other.id)")
                 }
             }
         }
@@ -216,12 +213,9 @@ extension QuorumVoter {
     package init?(_ text: String) {
         guard let colon = text.lastIndex(of: ":"),
             let directory = UUID128(String(text[text.index(after: colon)...])),
-            let at = text.firstIndex(of: "@"), at < colon, let id = Int32(text[..<at]), id >= 0,
-            let address = Listener("CONTROLLER://\(text[text.index(after: at)..<colon])"),
-            !address.host.isEmpty,
-            address.port > 0
+            let place = QuorumSettings.Place(voter: String(text[..<colon])), let id = place.id
         else { return nil }
-        self.init(id: BrokerID(id), directory: directory, host: address.host, port: address.port)
+        self.init(id: id, directory: directory, host: place.host, port: place.port)
     }
 
     package var text: String {

@@ -65,16 +65,9 @@ struct TLSMaterial: Sendable {
         func isOn(_ name: String) -> Bool {
             (property(definition.prefix + name) ?? property(name))?.lowercased().filter(\.isLetter) == "true"
         }
-        let (allowsSubjectChange, allowsHostChange) = (
-            isOn("ssl.allow.dn.changes"), isOn("ssl.allow.san.changes")
-        )
-        configured.allowsSubjectChange = allowsSubjectChange
-        configured.allowsHostChange = allowsHostChange
-        do throws(TLSError) {
-            configured.settings = .success(try definition.read(property))
-        } catch {
-            configured.settings = .failure(error)
-        }
+        configured.allowsSubjectChange = isOn("ssl.allow.dn.changes")
+        configured.allowsHostChange = isOn("ssl.allow.san.changes")
+        configured.settings = Result { () throws(TLSError) in try definition.read(property) }
     }
 
     /// Keeps the current contexts if the new ones cannot be used.

@@ -2,7 +2,6 @@ import Admin
 import ArgumentParser
 import ClientRuntime
 import CommandSupport
-import JSONValues
 import Vocabulary
 
 struct QueueReset: ParsableCommand {
@@ -60,23 +59,9 @@ struct QueueReset: ParsableCommand {
             case nil: try queues.reset(name, to: plan.offsets)
             }
         }
-        show(plan.changes.map { ($0.place, $0.from, $0.to) })
+        ResetPosition.show(
+            plan.changes.map { ($0.place, $0.from, $0.to) }, of: name, dryRun: dryRun, json: json)
         if dryRun, plan.droppedMax > 0 { complain("warning: \(plan.warning)") }
         if dryRun, !json { complain("dry run; nothing was changed") }
-    }
-
-    private func show(_ changes: [(place: TopicPartition, from: Int64?, to: Int64)]) {
-        guard json else {
-            let rows = changes.map { [$0.topic, "\($0.partition)", $1.map(String.init) ?? "-", "\($2)"] }
-            return printTable([["topic", "partition", "from", "to"]] + rows)
-        }
-        for (place, from, to) in changes {
-            print(
-                JSON.object([
-                    ("group", .string(name)), ("topic", .string(place.topic)),
-                    ("partition", .int(Int64(place.partition))), ("from", from.map(JSON.int) ?? .null),
-                    ("to", .int(to)), ("done", .bool(!dryRun)),
-                ]))
-        }
     }
 }

@@ -1,7 +1,6 @@
 import ArgumentParser
 import ClientRuntime
 import CommandSupport
-import Glibc
 import Host
 import Logging
 import Vocabulary
@@ -21,8 +20,7 @@ struct LoggingOptions: ParsableArguments {
     private var logFormat: String?
 
     private var formatName: String {
-        let variable = getenv(Self.formatVariable).map { String(cString: $0) } ?? ""
-        return logFormat ?? (variable.isEmpty ? LogFormat.text.rawValue : variable)
+        logFormat ?? environmentValue(Self.formatVariable) ?? LogFormat.text.rawValue
     }
 
     var format: LogFormat { LogFormat(rawValue: formatName.lowercased()) ?? .text }

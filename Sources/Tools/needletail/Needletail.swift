@@ -5,6 +5,7 @@ import ClientRuntime
 import CommandSupport
 import Glibc
 import Vocabulary
+import ZnodeArchive
 
 /// The one binary. Each subcommand lives in a file of its own; a new one is one more line in its group.
 @main
@@ -32,6 +33,7 @@ struct Needletail: ParsableCommand {
             var command = try parseAsRoot(separatingProperties(arguments.dropFirst()))
             try command.run()
         } catch {
+            if error is ArchiveError { exit(withError: Failure.failed("\(error)")) }
             if let code = reportAdminError(error) { exit(withError: code) }
             let code = exitCode(for: error)
             if code.isSuccess || error is ExitCode { exit(withError: error) }

@@ -64,8 +64,8 @@ struct PropertiesTests {
         for bad in ["", "127.0.0.1:9092", "A://b", "A://b:x", "A://b:99999", "://b:1", "A://::1:1"] {
             #expect(Listener(bad) == nil)
         }
-        #expect(throws: SettingsProblem.self) { try Listener.list("A://a:1,A://a:2").get() }
-        #expect(throws: SettingsProblem.self) { try Listener.list("A://a:1,B://a:1").get() }
-        #expect(try! Listener.list("A://a:1, B://a:2").get().map(\.name) == ["A", "B"])
+        #expect(throws: SettingsProblem.self) { try Listener.list("A://a:1,A://a:2") }
+        #expect(throws: SettingsProblem.self) { try Listener.list("A://a:1,B://a:1") }
+        #expect(try! Listener.list("A://a:1, B://a:2").map(\.name) == ["A", "B"])
     }
 }

@@ -35,11 +35,11 @@ struct SASLSettingsTests {
         var reader = SettingsReader(properties)
         reader.checkAll()
         var sasl = SASLSettingsReader(properties, javaOptions: javaOptions)
-        let server = sasl.server(listener: "A", reader: &reader)
+        let server = sasl.server(listener: "A")
         let login =
             logsIn
             ? sasl.login(
-                mechanismProperty: "sasl.mechanism.inter.broker.protocol", listener: "A", reader: &reader)
+                mechanismProperty: "sasl.mechanism.inter.broker.protocol", listener: "A")
             : nil
         let services = sasl.finish(reader: &reader)
         return Outcome(

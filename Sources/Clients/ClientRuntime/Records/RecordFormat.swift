@@ -60,18 +60,6 @@ package struct RecordFormat: Sendable {
         payload.extracting(range).withUnsafeBytes { out.append(payload: $0) }
     }
 
-    private static func headers(_ record: FetchedChunk.Record, _ payload: RawSpan) -> [(
-        key: [UInt8], value: [UInt8]?
-    )] {
-        guard record.view.headerCount > 0 else { return [] }
-        var pairs: [(key: [UInt8], value: [UInt8]?)] = []
-        try? forEachHeader(of: record.view, in: payload) { key, value in
-            pairs.append(
-                (bytes(key, payload), value.map { bytes($0, payload) }))
-        }
-        return pairs
-    }
-
     private static func bytes(_ range: Range<Int>, _ payload: RawSpan) -> [UInt8] {
         payload.extracting(range).withUnsafeBytes { Array($0) }
     }
@@ -93,14 +81,11 @@ package struct RecordFormat: Sendable {
         pairs.append(member("key", decoded.key, or: record.view.key, payload))
         pairs.append(member("value", decoded.value, or: record.view.value, payload))
         for (field, reason) in decoded.failures { pairs.append((field + "Error", .string(reason))) }
-        pairs.append(
-            (
-                "headers",
-                .array(
-                    headers(record, payload).map {
-                        .header(name: $0.key[...], value: $0.value?[...])
-                    })
-            ))
+        var headers: [JSON] = []
+        try? forEachHeader(of: record.view, in: payload) { key, value in
+            headers.append(.header(name: bytes(key, payload)[...], value: value.map { bytes($0, payload)[...] }))
+        }
+        pairs.append(("headers", .array(headers)))
         return .object(pairs)
     }
 }

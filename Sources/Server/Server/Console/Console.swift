@@ -110,12 +110,8 @@ enum Console {
 
     /// The second number of `/proc/self/statm`, in pages.
     static func residentBytes() -> Int {
-        let descriptor = open("/proc/self/statm", O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return 0 }
-        defer { close(descriptor) }
-        var text = [UInt8](repeating: 0, count: 128)
-        let count = read(descriptor, &text, text.count)
-        let fields = text[..<max(0, count)].split(separator: UInt8(ascii: " "))
+        guard let text = try? OAuthEndpoint.read(file: "/proc/self/statm") else { return 0 }
+        let fields = text.split(separator: UInt8(ascii: " "))
         guard fields.count > 1, let pages = Int(String(decoding: fields[1], as: UTF8.self)) else { return 0 }
         return pages * sysconf(Int32(_SC_PAGESIZE))
     }

@@ -53,8 +53,7 @@ struct ReadinessReport {
     }
 
     private mutating func checkReplicas(of broker: Broker, now: Instant) {
-        let disks = broker.disks.dropFirst(broker.config.hasMetadataOnlyDirectory ? 1 : 0)
-        if !disks.contains(where: { $0.standing == .open || $0.standing == .throttled }) {
+        if !Console.hasWritableDirectory(broker) {
             add("no_writable_log_dir", "Every log directory is full or offline.")
         }
         switch broker.readiness.update(broker.topology.current().image, now: now) {

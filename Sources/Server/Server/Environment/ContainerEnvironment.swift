@@ -1,6 +1,8 @@
 import Assembly
 import Configuration
+import CoreProperties
 import Glibc
+import HTTPClients
 import Metadata
 import MetadataLog
 import Vocabulary
@@ -102,9 +104,7 @@ package struct ContainerEnvironment {
         for other in ids where other.value != first.value {
             properties.refuse(other.name, "\(first.name) names another cluster; set only one of them")
         }
-        if first.value.isEmpty
-            || !first.value.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_.=".contains($0)) })
-        {
+        if !Text.isWord(first.value, punctuation: "-_.=") {
             properties.refuse(
                 first.name,
                 "use only letters, digits, '-', '_', '.' and '='; 'needletail format --random-uuid' prints an id"
@@ -188,7 +188,7 @@ package struct ContainerEnvironment {
     /// As in the images, a broker without `listeners` listens on all interfaces at its advertised ports.
     private mutating func deriveListeners() {
         guard properties["listeners"] == nil, let advertised = properties.property("advertised.listeners"),
-            let listeners = try? Listener.list(properties.resolved["advertised.listeners"] ?? "").get(),
+            case let listeners = properties.resolved.advertisedListeners,
             !listeners.isEmpty
         else { return }
         let value = listeners.map { Listener(name: $0.name, host: "", port: $0.port).description }.joined(
@@ -212,8 +212,9 @@ package struct ContainerEnvironment {
         let candidates =
             (preferred + mounts).filter { Self.isMountPoint($0.0) }.map(\.1)
             + ["/var/lib/kafka/data"].filter(EnvironmentVariables.exists)
-        let standard = ConfigCatalogue.broker["log.dir"]?.defaultValue ?? ""
-        let used = (candidates + [standard]).first { EnvironmentVariables.exists($0 + "/meta.properties") }
+        let used = (candidates + LogProperties.dir.defaultValue).first {
+            EnvironmentVariables.exists($0 + "/meta.properties")
+        }
         if let path = used ?? candidates.first { properties.setDefault("log.dirs", path) }
     }
 

@@ -58,7 +58,7 @@ struct DebeziumVariables {
         let roles = ConfigDefinition.list(properties["process.roles"] ?? "broker")
         let host = properties["host.name"] ?? values["HOST_NAME"] ?? ""
         // Other listeners are derived from the advertised ones.
-        let advertised = Self.advertised(in: properties)
+        let advertised = properties.advertisedListeners
         if advertised.allSatisfy({ ["PLAINTEXT", "CONTROLLER"].contains($0.name) }) {
             let listeners: [String: String] = [
                 "broker": Self.listener("PLAINTEXT", host, properties["port"] ?? values["PORT"] ?? "9092"),
@@ -93,12 +93,8 @@ struct DebeziumVariables {
         let all = DeclaredListeners(properties).all
         guard let own = all.first(where: { $0.name == "CONTROLLER" }) else { return }
         let hosts =
-            (all + Self.advertised(in: properties)).map(\.host) + ["localhost", values["HOSTNAME"] ?? ""]
+            (all + properties.advertisedListeners).map(\.host) + ["localhost", values["HOSTNAME"] ?? ""]
         if hosts.contains(where: { properties[name] == "\($0):\(own.port)" }) { properties.remove(name) }
-    }
-
-    private static func advertised(in properties: Properties) -> [Listener] {
-        (try? Listener.list(properties["advertised.listeners"] ?? "").get()) ?? []
     }
 
     private static func listener(_ name: String, _ host: String, _ port: String) -> String {

@@ -17,15 +17,12 @@ final class ChildProcess {
 
     /// - Returns: nil with errno when there are no more processes or descriptors to be had.
     init?(path: String, arguments: [String]) {
-        guard let output = LinePipe.Ends(), let errors = LinePipe.Ends() else { return nil }
-        var words = ([path] + arguments).map { strdup($0) }
+        var output: (reading: Int32, writing: Int32) = (-1, -1)
+        var errors = output
+        guard nt_pipe(&output.reading, &output.writing) == 0, nt_pipe(&errors.reading, &errors.writing) == 0 else { return nil }
+        let words = ([path] + arguments).map { strdup($0) }
         defer { for word in words { free(word) } }
-        words.append(nil)
-        pid = words.withUnsafeBufferPointer { words in
-            words.withMemoryRebound(to: UnsafePointer<CChar>?.self) {
-                nt_spawn(path, $0.baseAddress, output.writing, errors.writing)
-            }
-        }
+        pid = nt_spawn(path, words.map { UnsafePointer($0) } + [nil], output.writing, errors.writing)
         let failure = errno
         close(output.writing)
         close(errors.writing)
@@ -55,18 +52,6 @@ final class ChildProcess {
 
 /// The reading end of a pipe, cut into lines.
 final class LinePipe {
-    struct Ends {
-        let reading: Int32
-        let writing: Int32
-
-        init?() {
-            var ends: (reading: Int32, writing: Int32) = (-1, -1)
-            guard nt_pipe(&ends.reading, &ends.writing) == 0 else { return nil }
-            reading = ends.reading
-            writing = ends.writing
-        }
-    }
-
     let descriptor: Int32
     /// The other end is closed, and all is read.
     private(set) var isAtEnd = false

@@ -156,8 +156,7 @@ package struct BrokerSettings: Sendable {
         withoutEffect += security.unapplied(isSecured: isSecured, hasAuthorizer: broker.authorizer != nil, &reader)
         let unusedSASL = saslServices.warnings.filter { $0.1 == "properties" }.flatMap { ConfigDefinition.list($0.2) }
         self.broker.ignoredConfigs = IgnoredConfigs(.all, ofFile: withoutEffect + unusedSASL, listeners: limited, tlsListeners: tls.map(\.name))
-        let certified = tls.filter { $0.settings.clientAuthentication == .required }.map(\.name)
-        warnings = SecurityWarnings(self, superUsers: superUsers, certified: Set(certified)).lines
+        warnings = SecurityWarnings(self, superUsers: superUsers).lines
         objectStore = reader.objectStore(warnings: &warnings)
         if logDirs.isEmpty { reader.add("log.dirs", "no directory is set; list at least one") }
         if Set(logDirs).count != logDirs.count { reader.add("log.dirs", "a directory is listed twice; remove the duplicate") }
@@ -224,5 +223,6 @@ package struct BrokerSettings: Sendable {
 package struct SettingsProblems: Error, Sendable, CustomStringConvertible {
     package let problems: [SettingsProblem]
     package init(problems: [SettingsProblem]) { self.problems = problems }
+    init(place: String, message: String) { problems = [SettingsProblem(place: place, message: message)] }
     package var description: String { problems.map(\.description).joined(separator: "\n") }
 }

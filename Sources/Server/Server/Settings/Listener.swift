@@ -39,28 +39,24 @@ package struct Listener: Equatable, Sendable, CustomStringConvertible {
     package var shownAddress: String { host.isEmpty ? "0.0.0.0:\(port)" : address }
 
     /// A list as in `listeners`: comma-separated, names and ports distinct.
-    package static func list(_ text: String) -> Result<[Listener], SettingsProblem> {
+    package static func list(_ text: String) throws(SettingsProblem) -> [Listener] {
         var found: [Listener] = []
         for item in text.split(separator: ",") {
             let item = PropertiesSyntax.trimmed(String(item))
             guard let listener = Listener(item) else {
-                return .failure(
-                    SettingsProblem(
-                        place: "",
-                        message: "'\(item)' is not NAME://HOST:PORT, like PLAINTEXT://127.0.0.1:9092"))
+                throw SettingsProblem(
+                    place: "", message: "'\(item)' is not NAME://HOST:PORT, like PLAINTEXT://127.0.0.1:9092")
             }
             if found.contains(where: { $0.name == listener.name }) {
-                return .failure(
-                    SettingsProblem(place: "", message: "two listeners are named \(listener.name); rename one"))
+                throw SettingsProblem(place: "", message: "two listeners are named \(listener.name); rename one")
             }
             if listener.port != 0,
                 found.contains(where: { $0.port == listener.port && $0.host == listener.host })
             {
-                return .failure(
-                    SettingsProblem(place: "", message: "two listeners have the address \(listener.address); change one port"))
+                throw SettingsProblem(place: "", message: "two listeners have the address \(listener.address); change one port")
             }
             found.append(listener)
         }
-        return .success(found)
+        return found
     }
 }

@@ -47,9 +47,8 @@ struct SASLOAuthReader {
         let settings = KeySetSource.Settings(
             endpoint: endpoint, tls: properties.providerTLS(entry),
             refreshMs: properties.integer(SecurityProperties.jwksEndpointRefreshMs),
-            backoff: Refresher.Backoff(
-                initialMs: properties.integer(SecurityProperties.jwksEndpointRetryBackoffMs),
-                maximumMs: properties.integer(SecurityProperties.jwksEndpointRetryBackoffMaxMs)))
+            backoffMs: properties.integer(SecurityProperties.jwksEndpointRetryBackoffMs),
+            backoffMaxMs: properties.integer(SecurityProperties.jwksEndpointRetryBackoffMaxMs))
         let source = services.keySets.first { $0.settings == settings } ?? KeySetSource(settings)
         if !services.keySets.contains(where: { $0 === source }) { services.keySets.append(source) }
 

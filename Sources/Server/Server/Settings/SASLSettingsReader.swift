@@ -22,15 +22,8 @@ struct SASLSettingsReader {
         self.javaOptions = javaOptions
     }
 
-    /// The value of a property for a listener and mechanism, by Kafka's rules for prefixes, or its default.
-    static func property(
-        _ name: String, listener: String, mechanism: SASLMechanism?, in properties: Properties
-    ) -> String? {
-        SASLProperties(properties, listener: listener, mechanism: mechanism).text(name)
-    }
-
     /// What a listener accepts from its clients.
-    mutating func server(listener: String, reader: inout SettingsReader) -> SASLServerSettings {
+    mutating func server(listener: String) -> SASLServerSettings {
         var settings = SASLServerSettings(mechanisms: mechanisms(of: listener))
         enabledMechanisms[listener] = settings.mechanisms
         for mechanism in settings.mechanisms {
@@ -50,9 +43,7 @@ struct SASLSettingsReader {
     /// The credentials with which this broker connects to the listener of that name on other brokers.
     /// - Parameter mechanismProperty: `sasl.mechanism.inter.broker.protocol` or `sasl.mechanism.controller.protocol`.
     /// - Returns: nil if `finish` will report a problem.
-    mutating func login(mechanismProperty: String, listener: String, reader: inout SettingsReader)
-        -> SASLLogin?
-    {
+    mutating func login(mechanismProperty: String, listener: String) -> SASLLogin? {
         let listenerView = makeView(listener, nil)
         let name = listenerView.text(mechanismProperty) ?? ""
         guard let mechanism = SASLMechanism(rawValue: name) else {

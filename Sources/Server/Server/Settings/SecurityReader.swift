@@ -33,8 +33,7 @@ struct SecurityReader {
             settings.listeners[name] = listener(name, securityProtocol, isOpened: isOpened, &sasl, &reader)
         }
         for (name, property) in dialed where protocols[name].usesSASL {
-            settings.listeners[name]?.login = sasl.login(
-                mechanismProperty: property, listener: name, reader: &reader)
+            settings.listeners[name]?.login = sasl.login(mechanismProperty: property, listener: name)
         }
         if let secret = reader[SecurityProperties.delegationTokenSecretKey], !secret.isEmpty {
             settings.tokenSecret = Array(secret.utf8)
@@ -63,7 +62,7 @@ struct SecurityReader {
             reader.add(rules, "\(error)")
         }
         guard securityProtocol.usesSASL else { return security }
-        let server = sasl.server(listener: name, reader: &reader)
+        let server = sasl.server(listener: name)
         security.sasl = server
         security.saslBytesMax = max(1, value(NetworkProperties.saslServerMaxReceiveSize))
         for mechanism in server.mechanisms {

@@ -6,18 +6,12 @@ import Vocabulary
 struct SecurityWarnings {
     private(set) var lines: [LogLine] = []
 
-    /// - Parameter certified: the listeners that require a client certificate.
-    init(_ settings: BrokerSettings, superUsers: Set<Principal>, certified: Set<String>) {
+    init(_ settings: BrokerSettings, superUsers: Set<Principal>) {
         let security = settings.broker.security
         let kafka = settings.listeners + settings.controllerListeners
         let all =
             kafka + settings.zookeeperListeners
             + [settings.httpListener, settings.registryListener].compactMap { $0 }
-        func authenticates(_ listener: Listener) -> Bool {
-            let listenerSecurity = security[listener.name]
-            return !listenerSecurity.allowsPlaintext
-                && (listenerSecurity.securityProtocol.usesSASL || certified.contains(listener.name))
-        }
 
         add(
             "Listeners beyond loopback are not encrypted; see docs/security.md.",
@@ -36,15 +30,15 @@ struct SecurityWarnings {
         if settings.broker.authorizer == nil {
             add(
                 "Clients authenticate, but each has every permission; set authorizer.class.name to enforce ACLs.",
-                settings.listeners.filter(authenticates))
+                settings.listeners.filter(settings.authenticatesClients))
         } else if superUsers.contains(.anonymous) {
             add(
                 "User:ANONYMOUS is a super user, so anyone who reaches these listeners has every permission.",
-                kafka.filter { !authenticates($0) })
+                kafka.filter { !settings.authenticatesClients(of: $0) })
         } else if !settings.broker.quorum.isAlone {
             add(
                 "Brokers do not authenticate on the controller listener, so ACLs may refuse them; give it SASL, or SSL with ssl.client.auth=required.",
-                settings.controllerListeners.filter { !authenticates($0) })
+                settings.controllerListeners.filter { !settings.authenticatesClients(of: $0) })
         }
     }
 

@@ -79,10 +79,8 @@ struct SettingsReader: SettingSource {
 
     mutating func listeners(_ name: String) -> [Listener]? {
         guard let text = text(name), !text.isEmpty else { return nil }
-        switch Listener.list(text) {
-        case .success(let list): return list
-        case .failure(let problem):
-            add(name, problem.message)
+        do { return try Listener.list(text) } catch {
+            add(name, error.message)
             return nil
         }
     }

@@ -3,6 +3,7 @@ import Authentication
 import BrokerRuntime
 import Configuration
 import Metadata
+import SecurityAPIs
 package import TLS
 
 /// A listener that uses TLS.
@@ -49,11 +50,11 @@ package struct TLSListenerSettings: Sendable {
     ) -> [TLSListenerSettings] {
         var found: [TLSListenerSettings] = []
         for name in Set(listening).sorted() where protocols[name].usesTLS {
-            let allowsPlaintext = properties[prefix(of: name) + "allow.plaintext"].map(
-                ConfigDefinition.trimmed)
+            let setting = SecurityProperties.allowPlaintext
             var listener = TLSListenerSettings(
                 name: name, usesSASL: protocols[name].usesSASL,
-                allowsPlaintext: allowsPlaintext?.lowercased() == "true", pemFiles: properties.pemFiles)
+                allowsPlaintext: setting.value(from: properties[prefix(of: name) + setting.name]),
+                pemFiles: properties.pemFiles)
             do throws(TLSError) {
                 listener.settings = try listener.read { properties[$0] }
             } catch {

@@ -54,8 +54,7 @@ enum ZooKeeperModeCheck {
     /// A cluster has an id above 1, unless it consists of brokers 0 and 1. Those show in numbered hosts or directories.
     private static func sign(ofID id: String, in properties: Properties) -> String? {
         guard id == "0" || id == "1" else { return "broker.id is not 0 or 1" }
-        let advertised = (try? Listener.list(properties["advertised.listeners"] ?? "").get()) ?? []
-        let hosts = advertised.map(\.host) + [properties["advertised.host.name"] ?? ""]
+        let hosts = properties.advertisedListeners.map(\.host) + [properties["advertised.host.name"] ?? ""]
         // Docker's default host name is 12 random hexadecimal digits.
         let labels = hosts.map { $0.prefix { $0 != "." } }.filter { $0.first?.isLetter == true }
             .filter { $0.count != 12 || !$0.allSatisfy(\.isHexDigit) }

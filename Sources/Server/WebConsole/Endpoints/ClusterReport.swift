@@ -56,8 +56,8 @@ struct ClusterReport {
         let internalTopics = summary.notableTopics.keys.count(where: TopicName.isInternal)
         return [
             "clusterId": .string(described.clusterId), "status": .string(status),
-            "problems": Self.json(diagnosis.problems),
-            "notes": Self.json(diagnosis.notes), "controllerId": .of(quorum?.leaderId),
+            "problems": .array(diagnosis.problems.map(\.json)),
+            "notes": .array(diagnosis.notes.map(\.json)), "controllerId": .of(quorum?.leaderId),
             "metadataVersion": .of(image.metadataVersion.rawValue),
             "topics": .of(image.topics.count - internalTopics),
             "partitions": .of(image.partitions.count), "leaderlessPartitions": .of(diagnosis.leaderless),
@@ -150,12 +150,5 @@ struct ClusterReport {
             "leaderId": .of(quorum.leaderId), "epoch": .of(quorum.leaderEpoch),
             "highWatermark": .int(quorum.highWatermark), "members": .array(members),
         ]
-    }
-
-    private static func json(_ findings: [ClusterDiagnosis.Finding]) -> JSON {
-        .array(
-            findings.map {
-                ["code": .string($0.code), "message": .string($0.message), "remedy": .string($0.remedy)]
-            })
     }
 }

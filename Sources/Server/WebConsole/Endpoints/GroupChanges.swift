@@ -9,11 +9,9 @@ import Server
 import Vocabulary
 
 struct GroupChanges {
-    private let call: APICall
-    private let queries: GroupQueries
+    let call: APICall
+    private var queries: GroupQueries { GroupQueries(call: call) }
     private var subject: String { "group \(queries.id)" }
-
-    init(_ call: APICall) { (self.call, queries) = (call, GroupQueries(call: call)) }
 
     func delete() throws -> HTTPServer.Answer {
         guard queries.hasCoordinators else { throw APIError(.groupIdNotFound, about: subject) }
@@ -43,16 +41,8 @@ struct GroupChanges {
     }
 
     func commit() throws -> HTTPServer.Answer {
-        var offsets: [TopicPartition: Int64] = [:]
         // Everything is looked up first, so that a mistake in one entry changes nothing.
-        for (name, entries) in Dictionary(
-            grouping: call.body["offsets"]?.items ?? [], by: { $0["topic"]?.string ?? "" })
-        {
-            let known = try PartitionQueries(call).topic(name)
-            for entry in entries {
-                offsets[try known.place(entry["partition"]?.integer ?? 0)] = entry["offset"]?.integer ?? 0
-            }
-        }
+        let offsets = try PartitionQueries(call).offsetsInBody(allowsRepeats: true)
         try queries.findCoordinator()
         if let name = Set(offsets.keys.map(\.topic)).first(where: { !call.allows(Access(.read, topic: $0)) })
         {

@@ -10,10 +10,8 @@ import Vocabulary
 struct GroupViews {
     private typealias Position = (place: TopicPartition, committed: Int64?)
 
-    private let call: APICall
-    private let queries: GroupQueries
-
-    init(_ call: APICall) { (self.call, queries) = (call, GroupQueries(call: call)) }
+    let call: APICall
+    private var queries: GroupQueries { GroupQueries(call: call) }
 
     func list() throws -> JSON {
         var listed = try queries.list()

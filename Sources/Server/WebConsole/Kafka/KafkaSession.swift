@@ -87,11 +87,6 @@ struct KafkaSession {
         return try pending.reduce(into: [:]) { $0[$1.0] = try $1.1.responseInTime() }
     }
 
-    static let transient: Set<ErrorCode> = [
-        .notCoordinator, .coordinatorNotAvailable, .coordinatorLoadInProgress, .notLeaderOrFollower,
-        .leaderNotAvailable, .offsetNotAvailable,
-    ]
-
     /// The latest, except where that identifies topics only by id.
     private static func version(of apiKey: Int16) -> Int16 {
         switch ApiKey(rawValue: apiKey) {

@@ -1,6 +1,7 @@
 import Admin
 import BrokerRuntime
 import HashTreeCollections
+import JSONValues
 import Messages
 import Metadata
 import Vocabulary
@@ -98,6 +99,21 @@ struct PartitionQueries {
         let response = try call.kafka.call(Self.statisticsRequest)
         try APIError.check(response.errorCode, about: "DESCRIBE on the cluster")
         return response
+    }
+
+    func offsetsInBody(allowsRepeats: Bool) throws -> [TopicPartition: Int64] {
+        var offsets: [TopicPartition: Int64] = [:]
+        let items = call.body["offsets"]?.items ?? []
+        for (name, entries) in Dictionary(grouping: items, by: { $0["topic"]?.string ?? "" }) {
+            let topic = try topic(name)
+            for entry in entries {
+                let place = try topic.place(entry["partition"]?.integer ?? 0)
+                if offsets.updateValue(entry["offset"]?.integer ?? 0, forKey: place) != nil, !allowsRepeats {
+                    throw APIError.invalid("body.offsets names the partition \(place) twice.")
+                }
+            }
+        }
+        return offsets
     }
 }
 

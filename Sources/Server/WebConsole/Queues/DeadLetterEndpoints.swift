@@ -21,7 +21,7 @@ struct DeadLetterEndpoints {
     private let topic: String
 
     init(_ call: APICall) throws {
-        (self.call, queue) = (call, try QueueViews(call).named())
+        (self.call, queue) = (call, try QueueViews(call: call).named())
         let configured = try ConfigEndpoints(call: call).value(
             of: QueueProperties.deadLetterTopic.name, AdminRequests.groupResource, queue.group.name,
             about: "the configuration of group \(queue.group.name)")

@@ -12,7 +12,7 @@ struct QueueReset {
     private let queue: QueueViews.Details
     private var subject: String { "group \(queue.group.name)" }
 
-    init(_ call: APICall) throws { (self.call, queue) = (call, try QueueViews(call).named()) }
+    init(_ call: APICall) throws { (self.call, queue) = (call, try QueueViews(call: call).named()) }
 
     func preview() throws -> JSON {
         let targets = try ResetTarget(call).locate(known: queue.partitions.map(\.place))
@@ -41,18 +41,7 @@ struct QueueReset {
 
     private func targets() throws -> [LocatedOffset] {
         let queries = PartitionQueries(call)
-        var wanted: [TopicPartition: Int64] = [:]
-        for (name, entries) in Dictionary(
-            grouping: call.body["offsets"]?.items ?? [], by: { $0["topic"]?.string ?? "" })
-        {
-            let topic = try queries.topic(name)
-            for entry in entries {
-                let place = try topic.place(entry["partition"]?.integer ?? 0)
-                guard wanted.updateValue(entry["offset"]?.integer ?? 0, forKey: place) == nil else {
-                    throw APIError.invalid("body.offsets names the partition \(place) twice.")
-                }
-            }
-        }
+        let wanted = try queries.offsetsInBody(allowsRepeats: false)
         return try queries.locate(.earliest, in: wanted.keys.sorted()).map {
             ($0.place, $0.start, $0.end, wanted[$0.place] ?? $0.start)
         }

@@ -10,10 +10,8 @@ import Vocabulary
 struct QueueViews {
     typealias Details = (group: DescribedGroup, partitions: [QueuePartition])
 
-    private let call: APICall
-    private let queries: GroupQueries
-
-    init(_ call: APICall) { (self.call, queries) = (call, GroupQueries(call: call)) }
+    let call: APICall
+    private var queries: GroupQueries { GroupQueries(call: call) }
 
     private var mayHaveQueues: Bool { queries.hasCoordinators && call.image.supportsShareGroups }
 

@@ -1,5 +1,6 @@
 import CAssets
 import ClientRuntime
+import HTTPClients
 import JSONValues
 import Vocabulary
 
@@ -164,18 +165,9 @@ struct APIDocument: Sendable {
     }
 
     static func decode(_ text: Substring, isQuery: Bool) throws(APIError) -> String {
-        var (rest, bytes) = (ArraySlice(text.utf8), [UInt8]())
-        while let byte = rest.popFirst() {
-            guard byte == UInt8(ascii: "%") else {
-                bytes.append(isQuery && byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
-                continue
-            }
-            let digits = rest.prefix(2).compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
-            guard digits.count == 2 else {
-                throw .invalid("The URL has a % without two hexadecimal digits. Write % as %25.")
-            }
-            bytes.append(UInt8(digits[0] << 4 | digits[1]))
-            rest.removeFirst(2)
+        let spaced = text.unicodeScalars.map { isQuery && $0 == "+" ? " " : $0 }
+        guard let bytes = Text.strictlyPercentDecoded(Substring(Substring.UnicodeScalarView(spaced))) else {
+            throw .invalid("The URL has a % without two hexadecimal digits. Write % as %25.")
         }
         guard let decoded = String(validating: bytes, as: UTF8.self) else {
             throw .invalid("The URL does not decode to UTF-8.")

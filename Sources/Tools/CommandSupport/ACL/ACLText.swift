@@ -34,15 +34,16 @@ package enum ACLText {
 
     /// `allow User:alice to read topic prefix orders. from any host`
     package static func sentence(_ binding: ACLBinding) -> String {
-        let resource = ACLResource(type: binding.resourceType, name: binding.resourceName.text)
+        let resource = name(
+            of: binding.resourceType, binding.resourceName.text, prefixed: binding.patternType == .prefixed)
         let host = binding.host == ACLBinding.anyHost ? "any host" : binding.host
         return "\(binding.permission.name.lowercased()) \(binding.principal) \(binding.operation.word) on "
-            + "\(name(of: resource, prefixed: binding.patternType == .prefixed)) from \(host)"
+            + "\(resource) from \(host)"
     }
 
-    package static func name(of resource: ACLResource, prefixed: Bool = false) -> String {
-        if resource.type == .cluster { return "the cluster" }
-        return "\(resource.type.word) \(prefixed ? "prefix " : "")\(resource.name)"
+    package static func name(of type: ACLResourceType, _ name: String, prefixed: Bool = false) -> String {
+        if type == .cluster { return "the cluster" }
+        return "\(type.word) \(prefixed ? "prefix " : "")\(name)"
     }
 
     /// The words of the command that adds or removes exactly this ACL.

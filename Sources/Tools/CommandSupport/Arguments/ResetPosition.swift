@@ -1,6 +1,7 @@
 package import Admin
 import ClientRuntime
-import Vocabulary
+import JSONValues
+package import Vocabulary
 
 /// The argument of a reset's `--to`. Two spellings are valid offsets, but probably mean something else.
 package struct ResetPosition {
@@ -29,5 +30,23 @@ package struct ResetPosition {
             return
         }
         if !isDryRun, Confirmation.hasTerminal { try Confirmation.require("Reset to that offset?") }
+    }
+
+    package static func show(
+        _ changes: [(place: TopicPartition, from: Int64?, to: Int64)], of name: String, dryRun: Bool,
+        json: Bool
+    ) {
+        guard json else {
+            let rows = changes.map { [$0.topic, "\($0.partition)", $1.map(String.init) ?? "-", "\($2)"] }
+            return printTable([["topic", "partition", "from", "to"]] + rows)
+        }
+        for (place, from, to) in changes {
+            print(
+                JSON.object([
+                    ("group", .string(name)), ("topic", .string(place.topic)),
+                    ("partition", .int(Int64(place.partition))), ("from", from.map(JSON.int) ?? .null),
+                    ("to", .int(to)), ("done", .bool(!dryRun)),
+                ]))
+        }
     }
 }

@@ -12,4 +12,9 @@ package enum Failure {
         complain("error: \(message)")
         return ExitCode(code)
     }
+
+    /// Reports any error of `body` as `failed` does.
+    package static func reporting<Value>(_ body: () throws -> Value) throws -> Value {
+        do { return try body() } catch { throw failed("\(error)") }
+    }
 }

@@ -42,17 +42,11 @@ package struct ProfileStore {
 
     package func names() throws -> [String] {
         guard let directory else { return [] }
-        guard let stream = opendir(directory) else {
+        guard let files = listDirectory(directory) else {
             if errno == ENOENT { return [] }
             throw Self.failure("list", directory)
         }
-        defer { closedir(stream) }
-        var names: [String] = []
-        while let entry = readdir(stream) {
-            let start = UnsafeRawPointer(entry) + MemoryLayout<dirent>.offset(of: \.d_name)!
-            let file = String(cString: start.assumingMemoryBound(to: CChar.self))
-            if file.hasSuffix(Self.suffix) { names.append(String(file.dropLast(Self.suffix.count))) }
-        }
+        let names = files.filter { $0.hasSuffix(Self.suffix) }.map { String($0.dropLast(Self.suffix.count)) }
         return names.filter(Self.isValid).sorted()
     }
 
@@ -89,11 +83,9 @@ package struct ProfileStore {
         let directory = try requiredDirectory()
         let previousMask = umask(0o077)
         defer { umask(previousMask) }
-        do throws(SystemError) {
+        try Failure.reporting {
             try OutputFile.makeDirectories(directory)
             try OutputFile(path, secret: text).write(replacing: replacing)
-        } catch {
-            throw Failure.failed(error.description)
         }
     }
 

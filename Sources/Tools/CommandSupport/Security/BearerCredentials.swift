@@ -1,7 +1,7 @@
 package import Authentication
 import ClientRuntime
+package import ConfigSources
 import Glibc
-package import Server
 import TLS
 import Vocabulary
 
@@ -34,10 +34,7 @@ package struct BearerCredentials: Sendable {
             source = .unsecured(try Self.unsecuredToken(properties, entry))
             return
         }
-        let endpoint: OAuthEndpoint
-        do { endpoint = try OAuthEndpoint(url) } catch {
-            throw properties.problem(Self.url, error.description)
-        }
+        let endpoint = try properties.parse(Self.url) { try OAuthEndpoint(url) }
         source = .endpoint(
             OAuthTokenSource(try Self.settings(for: endpoint, properties, entry?.options ?? [:])))
     }
@@ -98,9 +95,7 @@ package struct BearerCredentials: Sendable {
         settings.scope = properties[prefix + "scope"] ?? options["scope"]
         settings.encodesCredentials = try properties.boolean(prefix + "header.urlencode") ?? false
         // As in both clients, the brokers' trust store does not apply to the identity provider.
-        do { settings.tls = try TLSSettings { options[$0] } } catch {
-            throw properties.problem(ClientCredentials.jaas, error.description)
-        }
+        settings.tls = try properties.parse(ClientCredentials.jaas) { try TLSSettings { options[$0] } }
         if let path = properties["https.ca.location"], path != "probe" {
             settings.tls.trustStore = .file(path)
         }
@@ -122,7 +117,7 @@ package struct BearerCredentials: Sendable {
         guard let entry else {
             throw properties.problem(url, "OAUTHBEARER needs the URL of a token endpoint or a token file")
         }
-        do { return try UnsecuredToken(entry) } catch { throw properties.problem(url, error.description) }
+        return try properties.parse(url) { try UnsecuredToken(entry) }
     }
 
     /// Translates librdkafka's `sasl.oauthbearer.config` into JAAS options.

@@ -2,7 +2,7 @@ import ArgumentParser
 package import Authentication
 import Client
 import ClientRuntime
-package import Server
+package import ConfigSources
 package import TLS
 
 /// How the commands connect and authenticate.
@@ -11,6 +11,9 @@ package struct ClientConfig: Sendable {
     package static let zookeeperTLSProperty: String = "zookeeper.ssl.client.enable"
     /// The ZooKeeper port has its own users, so the Kafka password is never sent there.
     package static let zookeeperLoginProperty: String = "zookeeper.sasl.jaas.config"
+    static let securityNames: Set<String> = Set(
+        ["security.protocol", zookeeperTLSProperty, zookeeperLoginProperty] + ClientTLS.names
+            + ClientCredentials.names)
 
     package private(set) var bootstrap: String?
     package private(set) var clientID: String?
@@ -32,10 +35,7 @@ package struct ClientConfig: Sendable {
 
     /// For an `https:` address, which needs TLS even if the file describes none.
     package func requiredTLS() throws -> TLSContext {
-        if let tls { return tls }
-        do { return try TLSContext(TLSSettings(), role: .client) } catch {
-            throw Failure.failed(error.description)
-        }
+        try tls ?? Failure.reporting { try TLSContext(TLSSettings(), role: .client) }
     }
 
     /// The stored user that the commands authenticate as.
@@ -125,10 +125,7 @@ package struct ClientConfig: Sendable {
         user: String, password: String
     )? {
         guard let text = properties[zookeeperLoginProperty] else { return nil }
-        let entry: JAASEntry
-        do { entry = try JAASEntry(parsing: text) } catch {
-            throw properties.problem(zookeeperLoginProperty, error.description)
-        }
+        let entry = try properties.parse(zookeeperLoginProperty) { try JAASEntry(parsing: text) }
         guard let user = entry.options["username"], let password = entry.options["password"] else {
             throw properties.problem(zookeeperLoginProperty, "set the options username and password")
         }
@@ -150,28 +147,25 @@ package struct ClientConfig: Sendable {
 
     /// Refuses security properties that would be ignored. All other properties concern other clients.
     private static func checkNames(_ properties: ClientProperties) throws(SettingsProblem) {
-        let known = Set(
-            ["security.protocol", zookeeperTLSProperty, zookeeperLoginProperty] + ClientTLS.names
-                + ClientCredentials.names)
         let prefixes = [
             "security.", "ssl.", "sasl.", "enable.ssl.", "enable.sasl.", "https.", "zookeeper.ssl.",
             "zookeeper.sasl.",
         ]
         for entry in properties.entries {
             let canonical = String(entry.name.lowercased().map { $0 == "_" || $0 == "-" ? "." : $0 })
-            let isKnown = known.contains(canonical) || canonical == "bootstrap.servers"
+            let isKnown = securityNames.contains(canonical) || canonical == "bootstrap.servers"
             guard isKnown || prefixes.contains(where: canonical.hasPrefix) else { continue }
             if isKnown, canonical != entry.name {
                 throw properties.problem(entry.name, "write it as \(canonical)")
             }
             if isKnown || ClientCredentials.harmlessPrefixes.contains(where: canonical.hasPrefix) { continue }
             // After a missing separator, the end of the name is the start of the value.
-            if let name = known.filter(canonical.hasPrefix).max(), entry.value.isEmpty {
+            if let name = securityNames.filter(canonical.hasPrefix).max(), entry.value.isEmpty {
                 throw SettingsProblem(
                     place: properties.place(of: entry), message: "expected '=' after \(name)")
             }
             if entry.value.isEmpty { continue }
-            let shown = known.filter(canonical.hasPrefix).max().map { "\($0)..." } ?? entry.name
+            let shown = securityNames.filter(canonical.hasPrefix).max().map { "\($0)..." } ?? entry.name
             throw SettingsProblem(
                 place: properties.place(of: entry),
                 message: "\(shown): this security property is not supported; correct its name, or remove it")

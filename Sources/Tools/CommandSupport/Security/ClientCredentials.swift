@@ -1,5 +1,5 @@
 package import Authentication
-package import Server
+package import ConfigSources
 import Vocabulary
 
 /// The SASL properties of Java clients and of librdkafka.
@@ -87,10 +87,7 @@ package enum ClientCredentials: Sendable {
         -> JAASEntry?
     {
         guard let text = properties[jaas] else { return nil }
-        let entry: JAASEntry
-        do { entry = try JAASEntry(parsing: text) } catch {
-            throw properties.problem(jaas, error.description)
-        }
+        let entry = try properties.parse(jaas) { try JAASEntry(parsing: text) }
         let modules =
             mechanism == .oauthBearer ? ["OAuthBearerLoginModule"] : ["ScramLoginModule", "PlainLoginModule"]
         guard isKafkaClass(entry.loginModule, among: modules) else {

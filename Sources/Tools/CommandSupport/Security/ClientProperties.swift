@@ -1,6 +1,6 @@
 import ClientRuntime
+package import ConfigSources
 import Glibc
-package import Server
 import Vocabulary
 
 /// The entries of a client properties file, in Java's syntax or in librdkafka's.
@@ -75,7 +75,9 @@ package struct ClientProperties {
             let isJava =
                 name.hasSuffix(".pem") || name.hasSuffix(".jaas.config")
                 || (Self.dialect(of: name) ?? fallback) == .java
-            while isJava, Self.continues(parts[parts.count - 1]), let next = remaining.popFirst() {
+            while isJava, PropertiesSyntax.continues(parts[parts.count - 1].unicodeScalars),
+                let next = remaining.popFirst()
+            {
                 parts.append(String(next.element))
             }
             try add(name, parts.joined(separator: "\n") + "\n", isJava: isJava, line: index + 1)
@@ -142,13 +144,13 @@ package struct ClientProperties {
         }
         let value: String
         if isJava {
-            let parsed = Properties(parsing: text, source: path)
+            let parsed = Properties(parsing: text, source: path, isKnown: ClientConfig.securityNames.contains)
             if let problem = parsed.problems.first {
                 throw SettingsProblem(place: place, message: problem.message)
             }
             value = parsed[name] ?? ""
         } else {
-            rest = rest.drop(while: Self.isBlank)
+            rest = rest.drop(while: PropertiesSyntax.isBlank)
             if rest.first == "=" || rest.first == ":" { rest.removeFirst() }
             value = String(rest).trimmingBlanks
         }
@@ -159,7 +161,7 @@ package struct ClientProperties {
     /// Replaces `${NAME:PATH:KEY}` as in a broker's file. A property that only other clients read may stay unresolved.
     private mutating func resolveProviders() throws(SettingsProblem) {
         guard self["config.providers"] != nil else { return }
-        let providers = ConfigProviders { [self] in self[$0] }
+        let providers = ConfigProviders(isKnown: ClientConfig.securityNames.contains) { [self] in self[$0] }
         entries.removeAll { $0.name.hasPrefix("config.providers") }
         for (index, entry) in entries.enumerated() {
             let isRead = Self.isRead(entry.name)
@@ -189,7 +191,7 @@ package struct ClientProperties {
     /// Without their indentation.
     private static func lines(of text: String) -> [Line] {
         text.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" || $0 == "\r" }
-            .map { $0.unicodeScalars.drop(while: isBlank) }
+            .map { $0.unicodeScalars.drop(while: PropertiesSyntax.isBlank) }
     }
 
     private static func name(in line: Line) -> String {
@@ -205,11 +207,8 @@ package struct ClientProperties {
         return javaPrefixes.contains(where: name.hasPrefix) ? .java : nil
     }
 
-    private static func continues(_ line: String) -> Bool {
-        line.utf8.reversed().prefix { $0 == UInt8(ascii: "\\") }.count % 2 == 1
-    }
-
-    private static func isBlank(_ scalar: Unicode.Scalar) -> Bool {
-        scalar == " " || scalar == "\t" || scalar == "\u{0C}"
+    /// Reports an error of `body` as a problem of the property.
+    func parse<Value>(_ name: String, _ body: () throws -> Value) throws(SettingsProblem) -> Value {
+        do { return try body() } catch { throw problem(name, "\(error)") }
     }
 }

@@ -1,4 +1,4 @@
-import Server
+import ConfigSources
 import TLS
 
 /// Reads the TLS properties of Java clients and of librdkafka.

@@ -1,5 +1,5 @@
 package import ArgumentParser
-import Server
+import ConfigSources
 import Synchronization
 
 /// Where a command's connection settings come from: a client properties file or a profile.

@@ -64,14 +64,17 @@ package final class QueueSession {
 
     /// The settings that differ from the defaults. Nil if the client may not read them.
     package func settings(of group: String) throws -> [String: String]? {
-        try configs(of: .group(group))?.filter { !$0.isDefault }.reduce(into: [:]) { $0[$1.name] = $1.value }
+        try configs(of: ConfigResource(.group, group))?.filter { !$0.isDefault }.reduce(into: [:]) {
+            $0[$1.name] = $1.value
+        }
     }
 
     /// Nil if the client may not read the group's settings.
     package func deliveryLimit(of group: String) throws -> Int16? {
-        try configs(of: .group(group))?.first { $0.name == "share.delivery.count.limit" }?.value.flatMap {
-            Int16($0)
-        }
+        try configs(of: ConfigResource(.group, group))?.first { $0.name == "share.delivery.count.limit" }?
+            .value.flatMap {
+                Int16($0)
+            }
     }
 
     /// Why the topic cannot take dead letters, as far as the client can tell.
@@ -162,10 +165,11 @@ package final class QueueSession {
         return try groups.operations.delete(group) == .none
     }
 
-    private func configs(of target: ConfigTarget) throws -> [(name: String, value: String?, isDefault: Bool)]?
-    {
+    private func configs(of resource: ConfigResource) throws -> [(
+        name: String, value: String?, isDefault: Bool
+    )]? {
         do {
-            return try session.configs(target.resource.kind.rawValue, target.resource.name, from: .any)
+            return try session.configs(resource.kind.rawValue, resource.name, from: .any)
                 .map { ($0.name, $0.value, $0.configSource == ConfigSource.default.rawValue) }
         } catch ClientError.broker(let code, _) where code.isAuthorizationFailure { return nil }
     }

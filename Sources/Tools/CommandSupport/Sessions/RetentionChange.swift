@@ -58,8 +58,7 @@ package struct RetentionChange {
     }
 
     private var hasRecords: Bool {
-        let indices = (session.view.topics[topic]?.partitions ?? []).indices
-        let places = indices.map { TopicPartition(topic: topic, partition: Int32($0)) }
+        let places = session.view.partitions(of: topic)
         return offsets(at: -2, places) != offsets(at: -1, places)
     }
 

@@ -56,7 +56,7 @@ struct ACLCheck: ParsableCommand {
     private func show(_ access: ACLAccess, _ verdict: ACLPolicy.Verdict) {
         print(
             "\(verdict.isAllowed ? "allowed" : "denied"): \(principals.all[0]) \(access.operation.word) on "
-                + ACLText.name(of: access.resource))
+                + ACLText.name(of: access.resource.type, access.resource.name))
         print("  reason: \(verdict.explanation)")
         if !verdict.dependsOnHosts.isEmpty {
             print("  note:   the result differs for --host \(verdict.dependsOnHosts.joined(separator: ", "))")

@@ -31,11 +31,9 @@ struct CertificateOutput: ParsableArguments {
         if !force, let file = files.first(where: \.exists) {
             throw Failure.failed("\(file.path) already exists; pass --force to replace it")
         }
-        do throws(SystemError) {
+        try Failure.reporting {
             try OutputFile.makeDirectories(directory)
             for file in files { try file.write(replacing: force) }
-        } catch {
-            throw Failure.failed(error.description)
         }
         let report = CertificateReport(info, mapping: .default, files: files.map(\.path))
         if json { print(report.json) } else { report.show() }

@@ -74,7 +74,7 @@ struct ClusterRecover: ParsableCommand {
     }
 
     private func confirm() throws {
-        guard isatty(STDIN_FILENO) == 1 else {
+        guard Confirmation.hasTerminal else {
             throw Failure.failed("nothing was changed; pass --yes to recover")
         }
         writeAll(STDERR_FILENO, Array("This cannot be undone. Type 'yes' to recover: ".utf8))

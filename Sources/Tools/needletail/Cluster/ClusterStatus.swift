@@ -50,7 +50,7 @@ struct ClusterStatus: ParsableCommand {
                     ("leaderlessPartitions", .int(Int64(leaderless))), ("underReplicatedPartitions", .int(Int64(underReplicated))),
                     ("underMinIsrPartitions", .int(Int64(diagnosis.underMinISR))), ("metadataVersion", .int(Int64(facts.metadataVersion))),
                     ("offlineSoleReplicas", .int(Int64(offline))),
-                    ("faultyNodes", .ints(diagnosis.faultyNodes)), ("problems", objects(diagnosis.problems)), ("notes", objects(diagnosis.notes)),
+                    ("faultyNodes", .ints(diagnosis.faultyNodes)), ("problems", .array(diagnosis.problems.map(\.json))), ("notes", .array(diagnosis.notes.map(\.json))),
             ]
             print(JSON.object(fields.map { ($0, unchecked.contains($0) ? .null : $1) }))
         } else {
@@ -88,10 +88,6 @@ struct ClusterStatus: ParsableCommand {
         "brokers", "fencedBrokers", "topics", "partitions", "leaderlessPartitions", "underReplicatedPartitions",
         "underMinIsrPartitions", "offlineSoleReplicas",
     ]
-
-    private func objects(_ findings: [ClusterDiagnosis.Finding]) -> JSON {
-        .array(findings.map { .object([("code", .string($0.code)), ("message", .string($0.message)), ("remedy", .string($0.remedy))]) })
-    }
 
     private func list(_ ids: [Int32], _ what: String, _ role: String) -> String {
         ids.isEmpty ? "" : "; \(what.uppercased()): \(role)\(ids.count == 1 ? "" : "s") \(ids.map(String.init).joined(separator: ", "))"

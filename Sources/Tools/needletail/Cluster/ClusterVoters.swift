@@ -109,16 +109,11 @@ struct ClusterRemoveVoter: ParsableCommand {
 
     func run() throws {
         let session = try AdminSession(connection)
-        let directory = try directoryId.map(parseDirectory) ?? voter(id, session)
-        try session.removeVoter(id, directory: directory, timeoutMs: connection.requestTimeout)
-        print("broker \(id) is no longer a voter")
-    }
-
-    private func voter(_ id: Int32, _ session: AdminSession) throws -> UUID128 {
-        guard let voter = try QuorumView(session).partition.currentVoters.first(where: { $0.replicaId == id }) else {
+        guard let directory = try directoryId.map(parseDirectory) ?? QuorumView(session).partition.voter(id)?.replicaDirectoryId else {
             throw Failure.failed("broker \(id) is not a voter; run 'needletail cluster quorum' to list the voters")
         }
-        return voter.replicaDirectoryId
+        try session.removeVoter(id, directory: directory, timeoutMs: connection.requestTimeout)
+        print("broker \(id) is no longer a voter")
     }
 }
 

@@ -101,18 +101,17 @@ struct ConfigCheck: ParsableCommand {
     }
 
     private static func json(_ report: ConfigReport, storedSource: String?) -> JSON {
-        func text(_ value: String?) -> JSON { value.map(JSON.string) ?? .null }
         let entries = report.entries.map { entry -> JSON in
             .object([
-                ("name", .string(entry.name)), ("value", text(entry.value)), ("source", .string(entry.place)),
-                ("status", .string(entry.status.rawValue)), ("reason", text(entry.reason)),
+                ("name", .string(entry.name)), ("value", .of(entry.value)), ("source", .string(entry.place)),
+                ("status", .string(entry.status.rawValue)), ("reason", .of(entry.reason)),
             ])
         }
         return .object([
             ("valid", .bool(report.errors.isEmpty)), ("errors", json(report.errors)),
             ("warnings", json(report.warnings)),
             ("properties", .array(entries)), ("logDirs", .strings(report.logDirs)),
-            ("storedValuesFrom", text(storedSource)),
+            ("storedValuesFrom", .of(storedSource)),
         ])
     }
 

@@ -5,17 +5,10 @@ import Vocabulary
 
 /// The client properties of a secured development cluster, and the instructions for using them.
 struct DevClients {
-    private let security: DevSecurity
-    private let bootstrap: String
-    private let zookeeper: String
-    private let http: String
-
-    init(_ security: DevSecurity, bootstrap: String, zookeeper: String, http: String) {
-        self.security = security
-        self.bootstrap = bootstrap
-        self.zookeeper = zookeeper
-        self.http = http
-    }
+    let security: DevSecurity
+    let bootstrap: String
+    let zookeeper: String
+    let http: String
 
     private var javaPath: String { "\(security.folder)/client.properties" }
     private var librdkafkaPath: String { "\(security.folder)/librdkafka.properties" }

@@ -117,7 +117,7 @@ struct DevCluster {
         for (id, properties) in zip(ids, properties) { try write(properties, to: file(id)) }
         guard let security else { return [] }
         let clients = DevClients(
-            security, bootstrap: ports.clients.map(Self.address).joined(separator: ","),
+            security: security, bootstrap: ports.clients.map(Self.address).joined(separator: ","),
             zookeeper: Self.address(ports.zookeeper[0]), http: Self.address(ports.http[0]))
         try clients.writeProperties()
         return clients.instructions
@@ -212,7 +212,7 @@ struct DevCluster {
         private static func controller(of file: String) -> UInt16? {
             guard let text = readText(file),
                 let listeners = Properties(parsing: text, source: file)["listeners"],
-                case .success(let list) = Listener.list(listeners)
+                let list = try? Listener.list(listeners)
             else { return nil }
             return list.first { $0.name == "CONTROLLER" }?.port
         }

@@ -3,7 +3,6 @@ import ArgumentParser
 import Client
 import ClientRuntime
 import CommandSupport
-import JSONValues
 import Vocabulary
 
 struct GroupReset: ParsableCommand {
@@ -53,20 +52,8 @@ struct GroupReset: ParsableCommand {
         let wanted = try newOffsets(from: committed, imported: imported, groups.session)
         if export { return OffsetsFile.lines(wanted).forEach { print($0) } }
         if !dryRun { try commit(wanted, over: committed, groups) }
-        if json {
-            for place in wanted.keys.sorted() {
-                print(
-                    JSON.object([
-                        ("group", .string(name)), ("topic", .string(place.topic)), ("partition", .int(Int64(place.partition))),
-                        ("from", committed[place].map(JSON.int) ?? .null), ("to", .int(wanted[place]!)), ("done", .bool(!dryRun)),
-                    ]))
-            }
-        } else {
-            printTable(
-                [["topic", "partition", "from", "to"]]
-                    + wanted.keys.sorted().map { [$0.topic, "\($0.partition)", committed[$0].map(String.init) ?? "-", "\(wanted[$0]!)"] })
-            if dryRun { complain("dry run; nothing was changed") }
-        }
+        ResetPosition.show(wanted.keys.sorted().map { ($0, committed[$0], wanted[$0]!) }, of: name, dryRun: dryRun, json: json)
+        if dryRun, !json { complain("dry run; nothing was changed") }
     }
 
     private func newOffsets(

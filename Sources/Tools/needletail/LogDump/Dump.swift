@@ -32,7 +32,7 @@ final class Dump {
     }
 
     private func visit(_ directory: String) -> Bool {
-        guard let names = list(directory) else { return false }
+        guard let names = listDirectory(directory) else { return false }
         for name in names {
             var info = stat()
             let path = directory + "/" + name
@@ -40,19 +40,6 @@ final class Dump {
             if info.st_mode & S_IFMT == S_IFDIR { _ = visit(path) } else { file(path) }
         }
         return true
-    }
-
-    private func list(_ directory: String) -> [String]? {
-        guard let stream = opendir(directory) else { return nil }
-        defer { closedir(stream) }
-        var names: [String] = []
-        while let entry = readdir(stream) {
-            let name = withUnsafePointer(to: &entry.pointee.d_name) { tuple in
-                tuple.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            if name != ".", name != ".." { names.append(name) }
-        }
-        return names.sorted()
     }
 
     private func file(_ path: String) {

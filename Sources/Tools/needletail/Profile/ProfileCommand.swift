@@ -79,10 +79,7 @@ struct ProfileShow: ParsableCommand {
         }
         let path = try selected.path()
         ProfileStore.warnUnlessPrivate(path)
-        let profile: ProfileSummary
-        do { profile = try ProfileSummary(name: selected.name, path: path) } catch {
-            throw Failure.failed(error.description)
-        }
+        let profile = try Failure.reporting { try ProfileSummary(name: selected.name, path: path) }
         if json { return print(profile.json(isCurrent: try ProfileStore().current() == profile.name)) }
         print("\(selected): \(path)")
         for (name, value) in profile.properties {

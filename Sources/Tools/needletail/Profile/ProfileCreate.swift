@@ -60,12 +60,7 @@ struct ProfileCreate: ParsableCommand {
     }
 
     private func draft() throws -> ProfileDraft {
-        let copied: ClientConfig
-        do throws(SettingsProblem) {
-            copied = try commandConfig.map(ClientConfig.read) ?? ClientConfig()
-        } catch {
-            throw Failure.failed(error.description)
-        }
+        let copied = try Failure.reporting { try commandConfig.map(ClientConfig.read) ?? ClientConfig() }
         var draft = ProfileDraft()
         for entry in copied.written?.entries ?? [] where !entry.value.isEmpty || entry.name.hasPrefix("ssl.")
         {

@@ -49,12 +49,11 @@ struct ProfileSummary {
     }
 
     func json(isCurrent: Bool) -> JSON {
-        func text(_ value: String?) -> JSON { value.map(JSON.string) ?? .null }
         return .object([
             ("profile", .string(name)), ("current", .bool(isCurrent)), ("path", .string(path)),
-            ("bootstrap", text(bootstrap)), ("securityProtocol", .string(securityProtocol)),
-            ("user", text(user)),
-            ("properties", .object(properties.map { ($0.name, text($0.value)) })),
+            ("bootstrap", .of(bootstrap)), ("securityProtocol", .string(securityProtocol)),
+            ("user", .of(user)),
+            ("properties", .object(properties.map { ($0.name, .of($0.value)) })),
         ])
     }
 }

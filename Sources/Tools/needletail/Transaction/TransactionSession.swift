@@ -65,7 +65,7 @@ final class TransactionSession {
     /// Producers that have a transaction open there.
     private func open(in places: [TopicPartition], of leader: BrokerID) throws -> [(TopicPartition, Producer)] {
         var request = DescribeProducersRequest()
-        request.topics = Dictionary(grouping: places, by: \.topic).sorted { $0.key < $1.key }.map { name, places in
+        request.topics = places.byTopic.map { name, places in
             var topic = DescribeProducersRequest.TopicRequest()
             (topic.name, topic.partitionIndexes) = (name, places.map(\.partition))
             return topic

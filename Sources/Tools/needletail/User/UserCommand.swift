@@ -3,6 +3,8 @@ import Authentication
 import ClientRuntime
 import CommandSupport
 import JSONValues
+import Metadata
+import SecurityAdmin
 import Vocabulary
 
 struct UserCommand: ParsableCommand {
@@ -42,7 +44,7 @@ struct CredentialOptions: ParsableArguments {
 
     /// Reads the password and stores it for each mechanism.
     /// - Parameter current: the user's iterations by mechanism; empty for a new user.
-    func store(in session: UserSession, replacing current: [ScramMechanism: Int32]) throws {
+    func store(in session: UserOperations, replacing current: [ScramMechanism: Int32]) throws {
         let existing = ScramMechanism.allCases.filter { current[$0] != nil }
         let mechanisms =
             mechanism.map { [$0.mechanism] } ?? (current.isEmpty ? ScramMechanism.allCases : existing)
@@ -51,9 +53,8 @@ struct CredentialOptions: ParsableArguments {
         // If only the first mechanism is stored, a generated password is in effect and must still be shown.
         defer { if !stored.isEmpty { report(current.isEmpty ? "created" : "updated", stored, secret) } }
         for mechanism in mechanisms {
-            try session.upsert(
-                name, mechanism, secret,
-                iterations: iterations ?? current[mechanism] ?? ScramMechanism.defaultIterations)
+            let iterations = iterations ?? current[mechanism] ?? ScramMechanism.defaultIterations
+            try needing(.alter) { try session.upsert(name, mechanism, secret, iterations: iterations) }
             stored.append(mechanism)
         }
         for other in existing where !mechanisms.contains(other) {
@@ -92,8 +93,8 @@ struct UserCreate: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let session = try UserSession(connection)
-        guard try session.describe(credential.name).isEmpty else {
+        let session = try UserOperations(AdminSession(connection))
+        guard try needing(.describe, { try session.describe(credential.name) }).isEmpty else {
             if ifNotExists { return complain("\(credential.name) already exists") }
             throw Failure.failed(
                 "user \(credential.name) already exists; use 'needletail user update' to change the password")
@@ -118,8 +119,8 @@ struct UserUpdate: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let session = try UserSession(connection)
-        let current = try session.describe(credential.name)
+        let session = try UserOperations(AdminSession(connection))
+        let current = try needing(.describe) { try session.describe(credential.name) }
         if current.isEmpty {
             throw Failure.failed("user \(credential.name) does not exist; use 'needletail user create'")
         }
@@ -143,7 +144,7 @@ struct UserList: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let users = try UserSession(connection).list()
+        let users = try needing(.describe, UserOperations(AdminSession(connection)).list)
         var rows = [["user", "mechanism", "iterations"]]
         for (name, credentials) in users {
             let pairs = ScramMechanism.allCases.compactMap { mechanism in
@@ -182,7 +183,7 @@ struct UserDelete: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let session = try UserSession(connection)
+        let session = try UserOperations(AdminSession(connection))
         if !force, let own = try connection.config.load().scramUser,
             names.contains(where: { $0.exact == own.exact })
         {
@@ -191,10 +192,10 @@ struct UserDelete: ParsableCommand {
         }
         var failed = false
         for name in names {
-            let current = try session.describe(name)
+            let current = try needing(.describe) { try session.describe(name) }
             let candidates = mechanism.map { [$0.mechanism] } ?? ScramMechanism.allCases
             let mechanisms = candidates.filter { current[$0] != nil }
-            for mechanism in mechanisms { try session.delete(name, mechanism) }
+            for mechanism in mechanisms { try needing(.alter) { try session.delete(name, mechanism) } }
             if !mechanisms.isEmpty {
                 print("deleted \(name) (\(mechanisms.map(\.name).joined(separator: ", ")))")
             } else if !ifExists {
@@ -204,5 +205,16 @@ struct UserDelete: ParsableCommand {
             }
         }
         if failed { throw ExitCode.failure }
+    }
+}
+
+struct ScramMechanismArgument: ExpressibleByArgument {
+    let mechanism: ScramMechanism
+
+    static var allValueStrings: [String] { ScramMechanism.allCases.map(\.name) }
+
+    init?(argument: String) {
+        guard let mechanism = ScramMechanism(name: argument.uppercased()) else { return nil }
+        self.mechanism = mechanism
     }
 }

@@ -25,10 +25,6 @@ struct ZnodeExport: ParsableCommand {
     }
 
     func run() throws {
-        do { try export() } catch let error as ArchiveError { throw Failure.failed("\(error)") }
-    }
-
-    private func export() throws {
         let backup = try BackupFile(creating: file)
         let transfer = try ZnodeTransfer(options)
         defer { transfer.close() }

@@ -31,10 +31,6 @@ struct ZnodeImport: ParsableCommand {
     private static let linesMax: Int = 50
 
     func run() throws {
-        do { try importZnodes() } catch let error as ArchiveError { throw Failure.failed("\(error)") }
-    }
-
-    private func importZnodes() throws {
         let directory = try ZooKeeperDirectory(source, logDirectory: logDir)
         if directory == nil, logDir != nil {
             throw ValidationError("--log-dir needs a dataDir, but \(source) is not a directory.")

@@ -1,48 +1,42 @@
-package import ArgumentParser
-package import Metadata
+import ArgumentParser
+import CommandSupport
+import Metadata
 import Vocabulary
 
-package struct ACLResource {
-    package let type: ACLResourceType
-    package let name: String
+struct ACLResource {
+    let type: ACLResourceType
+    let name: String
 
-    package static let cluster: ACLResource = ACLResource(type: .cluster, name: ACLBinding.clusterName.text)
+    static let cluster: ACLResource = ACLResource(type: .cluster, name: ACLBinding.clusterName.text)
 
     private static let subjectOperations: [ACLOperation] = [.describe, .write, .delete, .alterConfigs, .all]
 
-    package var isSubject: Bool { type == .topic && name.exact.hasPrefix(ACLBinding.subjectPrefix) }
-    package var operations: [ACLOperation] { isSubject ? Self.subjectOperations : type.operations }
+    var isSubject: Bool { type == .topic && name.exact.hasPrefix(ACLBinding.subjectPrefix) }
+    var operations: [ACLOperation] { isSubject ? Self.subjectOperations : type.operations }
 
     /// There is only one cluster, so --prefixed does not apply to it. All subjects are a prefix.
-    package func pattern(prefixed: Bool) -> ACLPatternType {
+    func pattern(prefixed: Bool) -> ACLPatternType {
         if isSubject, name == ACLBinding.subjectPrefix { return .prefixed }
         return prefixed && type != .cluster ? .prefixed : .literal
     }
 }
 
-package struct ACLAccess {
-    package let resource: ACLResource
-    package let operation: ACLOperation
-
-    package init(resource: ACLResource, operation: ACLOperation) {
-        self.resource = resource
-        self.operation = operation
-    }
+struct ACLAccess {
+    let resource: ACLResource
+    let operation: ACLOperation
 }
 
-package struct ACLPrincipalOptions: ParsableArguments {
-    package init() {}
-
+struct ACLPrincipalOptions: ParsableArguments {
     @Option(help: ArgumentHelp("A user, or '*' for all users. May be repeated.", valueName: "name"))
-    package var user: [String] = []
+    var user: [String] = []
     @Option(help: ArgumentHelp("A principal, such as User:alice. May be repeated.", valueName: "type:name"))
-    package var principal: [String] = []
+    var principal: [String] = []
     @Option(help: ArgumentHelp("A client's IP address. May be repeated.", valueName: "address"))
-    package var host: [String] = []
+    var host: [String] = []
 
-    package var all: [String] { user.map { "User:\($0)" } + principal }
+    var all: [String] { user.map { "User:\($0)" } + principal }
 
-    package func validate() throws {
+    func validate() throws {
         if (user + host).contains("") { throw ValidationError("--user and --host must not be empty.") }
         if let name = user.first(where: { $0.exact.hasPrefix("User:") }) {
             throw ValidationError("--user takes a name without its type. Use --principal for '\(name)'.")
@@ -60,18 +54,16 @@ package struct ACLPrincipalOptions: ParsableArguments {
     }
 }
 
-package struct ACLResourceOptions: ParsableArguments {
-    package init() {}
-
+struct ACLResourceOptions: ParsableArguments {
     @Option(help: ArgumentHelp("A topic, or '*' for all. May be repeated.", valueName: "name"))
-    package var topic: [String] = []
+    var topic: [String] = []
     @Option(help: ArgumentHelp("A group, or '*' for all. May be repeated.", valueName: "name"))
-    package var group: [String] = []
+    var group: [String] = []
     @Option(help: ArgumentHelp("A transactional id, or '*' for all. May be repeated.", valueName: "id"))
     var transactionalID: [String] = []
     @Option(help: ArgumentHelp("A schema subject, or '*' for all. May be repeated.", valueName: "name"))
     var subject: [String] = []
-    @Flag(help: "The cluster.") package var cluster: Bool = false
+    @Flag(help: "The cluster.") var cluster: Bool = false
     @Option(help: ArgumentHelp("A delegation token, or '*' for all. May be repeated.", valueName: "id"))
     var delegationToken: [String] = []
     @Option(
@@ -80,7 +72,7 @@ package struct ACLResourceOptions: ParsableArguments {
             valueName: "principal"))
     var tokenOwner: [String] = []
 
-    package var all: [ACLResource] {
+    var all: [ACLResource] {
         let named: [(ACLResourceType, [String])] = [
             (.topic, topic), (.group, group), (.transactionalID, transactionalID),
             (.delegationToken, delegationToken), (.user, tokenOwner),
@@ -90,7 +82,7 @@ package struct ACLResourceOptions: ParsableArguments {
         return cluster ? resources + [.cluster] : resources
     }
 
-    package func validate() throws {
+    func validate() throws {
         if subject.contains(where: { $0.hasPrefix(":.:") }) {
             throw ValidationError("ACLs name a subject of the default context without ':.:'.")
         }
@@ -101,18 +93,16 @@ package struct ACLResourceOptions: ParsableArguments {
     }
 }
 
-package struct ACLOperationOptions: ParsableArguments {
-    package init() {}
-
+struct ACLOperationOptions: ParsableArguments {
     @Option(help: ArgumentHelp("An operation. May be repeated.", valueName: "name"))
-    package var operation: [ACLOperationArgument] = []
+    var operation: [ACLOperationArgument] = []
     @Flag(help: "Write, describe and create on the topics; write and describe on the transactional ids.")
-    package var producer: Bool = false
-    @Flag(help: "Read and describe on the topics; read on the groups.") package var consumer: Bool = false
+    var producer: Bool = false
+    @Flag(help: "Read and describe on the topics; read on the groups.") var consumer: Bool = false
 
     /// The operations on each resource. The roles are those of kafka-acls.sh.
     /// - Throws: `ValidationError` if an option would have no effect.
-    package func accesses(to resources: [ACLResource]) throws -> [ACLAccess] {
+    func accesses(to resources: [ACLResource]) throws -> [ACLAccess] {
         if resources.isEmpty { throw ValidationError("Specify a resource, such as --topic or --cluster.") }
         if operation.isEmpty, !producer, !consumer {
             throw ValidationError("Specify --operation, --producer or --consumer.")
@@ -149,12 +139,12 @@ package struct ACLOperationOptions: ParsableArguments {
 }
 
 /// Accepts `describe-configs`, and Kafka's spellings `DescribeConfigs` and `DESCRIBE_CONFIGS`.
-package struct ACLOperationArgument: ExpressibleByArgument {
-    package let operation: ACLOperation
+struct ACLOperationArgument: ExpressibleByArgument {
+    let operation: ACLOperation
 
-    package static var allValueStrings: [String] { ACLOperation.allCases.map(\.word) }
+    static var allValueStrings: [String] { ACLOperation.allCases.map(\.word) }
 
-    package init?(argument: String) {
+    init?(argument: String) {
         let letters = argument.lowercased().filter { $0 != "-" && $0 != "_" }
         guard let found = ACLOperation.allCases.first(where: { $0.word.filter(\.isLetter) == letters }) else {
             return nil

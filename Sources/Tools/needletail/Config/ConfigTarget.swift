@@ -1,20 +1,20 @@
-package import ArgumentParser
+import ArgumentParser
 import Assembly
 import ClientRuntime
-package import Configuration
-package import JSONValues
-package import Metadata
+import Configuration
+import JSONValues
+import Metadata
 import Vocabulary
 
 /// The resource whose configuration a command reads or changes.
-package enum ConfigTarget {
+enum ConfigTarget {
     case broker(Int32)
     case cluster
     case topic(String)
     case group(String)
     case loggers(Int32)
 
-    package var resource: ConfigResource {
+    var resource: ConfigResource {
         switch self {
         case .broker(let id): .broker(BrokerID(id))
         case .cluster: .brokerDefault
@@ -25,7 +25,7 @@ package enum ConfigTarget {
     }
 
     /// The broker that must receive the request; nil if any can.
-    package var brokerID: Int32? {
+    var brokerID: Int32? {
         switch self {
         case .broker(let id), .loggers(let id): id
         case .cluster, .topic, .group: nil
@@ -33,7 +33,7 @@ package enum ConfigTarget {
     }
 
     /// Nil for loggers, which only the broker knows.
-    package var catalogue: ConfigCatalogue? {
+    var catalogue: ConfigCatalogue? {
         switch self {
         case .broker, .cluster: .broker
         case .topic: .topic
@@ -42,7 +42,7 @@ package enum ConfigTarget {
         }
     }
 
-    package var type: String {
+    var type: String {
         switch self {
         case .broker: "broker"
         case .cluster: "cluster"
@@ -53,29 +53,27 @@ package enum ConfigTarget {
     }
 
     /// `broker 1`, for messages.
-    package var label: String {
+    var label: String {
         if case .loggers(let id) = self { return "loggers of broker \(id)" }
         return resource.name.isEmpty ? type : "\(type) \(resource.name)"
     }
 
-    package var jsonFields: [(String, JSON)] {
+    var jsonFields: [(String, JSON)] {
         [("type", .string(type)), ("name", resource.name.isEmpty ? .null : .string(resource.name))]
     }
 
     /// An unknown name may be a misspelled password.
-    package func isSecret(_ name: String) -> Bool { catalogue.map { $0[name]?.isSensitive ?? true } ?? false }
+    func isSecret(_ name: String) -> Bool { catalogue.map { $0[name]?.isSensitive ?? true } ?? false }
 }
 
-package struct ConfigTargetOptions: ParsableArguments {
-    package init() {}
-
-    @Option(help: ArgumentHelp("One broker.", valueName: "id")) package var broker: Int32?
-    @Flag(help: "The defaults for all brokers.") package var cluster: Bool = false
-    @Option(help: ArgumentHelp("A topic.", valueName: "name")) package var topic: String?
+struct ConfigTargetOptions: ParsableArguments {
+    @Option(help: ArgumentHelp("One broker.", valueName: "id")) var broker: Int32?
+    @Flag(help: "The defaults for all brokers.") var cluster: Bool = false
+    @Option(help: ArgumentHelp("A topic.", valueName: "name")) var topic: String?
     @Option(help: ArgumentHelp("A consumer group. It need not exist yet.", valueName: "name")) package
         var group: String?
     @Option(help: ArgumentHelp("The log levels of a broker, until it restarts.", valueName: "id"))
-    package var loggers: Int32?
+    var loggers: Int32?
 
     private var chosen: [ConfigTarget] {
         let all: [ConfigTarget?] = [
@@ -85,9 +83,9 @@ package struct ConfigTargetOptions: ParsableArguments {
         return all.compactMap { $0 }
     }
 
-    package var target: ConfigTarget { chosen[0] }
+    var target: ConfigTarget { chosen[0] }
 
-    package func validate() throws {
+    func validate() throws {
         if chosen.count != 1 {
             throw ValidationError(
                 "Specify exactly one of --broker, --cluster, --topic, --group and --loggers.")

@@ -59,6 +59,6 @@ package struct SASLServices: Sendable {
 
     private func abort(_ property: String, _ message: String) -> SettingsProblems {
         stop()
-        return SettingsProblems(problems: [SettingsProblem(place: property, message: message)])
+        return SettingsProblems(place: property, message: message)
     }
 }

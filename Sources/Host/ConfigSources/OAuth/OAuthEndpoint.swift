@@ -1,5 +1,5 @@
 import Glibc
-import HTTPClients
+package import HTTPClients
 
 /// Why a key set or a token could not be loaded. The message contains no secret.
 package struct OAuthError: Error, Sendable, CustomStringConvertible {
@@ -15,14 +15,9 @@ package struct OAuthError: Error, Sendable, CustomStringConvertible {
 
 /// The `file:`, `http:` or `https:` URL of a key set or a token endpoint.
 package enum OAuthEndpoint: Equatable, Sendable, CustomStringConvertible {
-    package struct Remote: Equatable, Sendable {
-        let origin: HTTPURL.Origin
-        /// With the query.
-        let path: String
-    }
-
     case file(String)
-    case remote(Remote)
+    /// The path includes the query.
+    case remote(HTTPURL)
 
     /// For a response or a file.
     static let bytesMax: Int = 1 << 20
@@ -40,23 +35,13 @@ package enum OAuthEndpoint: Equatable, Sendable, CustomStringConvertible {
         if authority.contains("@") { throw OAuthError("the URL must not contain credentials") }
         if scheme == "file" {
             guard authority.isEmpty || authority == "localhost",
-                let path = Self.percentDecoded(rest.prefix { $0 != "?" }), !path.isEmpty
+                let path = Text.strictlyPercentDecoded(rest.prefix { $0 != "?" }), !path.isEmpty
             else { throw invalid }
-            self = .file(path)
+            self = .file(String(decoding: path, as: UTF8.self))
         } else {
-            guard let origin = HTTPURL("\(scheme)://\(authority)")?.origin else { throw invalid }
-            self = .remote(Remote(origin: origin, path: rest.hasPrefix("/") ? String(rest) : "/\(rest)"))
+            guard let root = HTTPURL("\(scheme)://\(authority)") else { throw invalid }
+            self = .remote(root.appending(rest.hasPrefix("/") ? String(rest) : "/\(rest)"))
         }
-    }
-
-    private static func percentDecoded(_ text: Substring) -> String? {
-        let parts = text.split(separator: "%", omittingEmptySubsequences: false)
-        var bytes = Array(parts[0].utf8)
-        for part in parts.dropFirst() {
-            guard part.prefix(2).count(where: \.isHexDigit) == 2 else { return nil }
-            bytes += [UInt8(part.prefix(2), radix: 16)!] + part.utf8.dropFirst(2)
-        }
-        return String(decoding: bytes, as: UTF8.self)
     }
 
     /// Without the query, which may hold a secret.
@@ -68,7 +53,7 @@ package enum OAuthEndpoint: Equatable, Sendable, CustomStringConvertible {
         }
     }
 
-    static func read(file path: String) throws(OAuthError) -> [UInt8] {
+    package static func read(file path: String) throws(OAuthError) -> [UInt8] {
         func failure() -> OAuthError {
             OAuthError("cannot read \(path): \(String(cString: strerror(errno)))")
         }

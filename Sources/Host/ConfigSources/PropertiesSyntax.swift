@@ -1,5 +1,5 @@
 /// The syntax that `java.util.Properties.load` reads: line ends, comments, continuations, separators and escapes.
-enum PropertiesSyntax {
+package enum PropertiesSyntax {
     /// One or more physical lines, joined where a backslash continues them.
     struct Line {
         var text: [Unicode.Scalar]
@@ -9,10 +9,10 @@ enum PropertiesSyntax {
         let followsStrayCR: Bool
     }
 
-    struct Malformed: Error { let message: String }
+    package struct Malformed: Error { package let message: String }
 
     /// Java reads ISO 8859-1. Here a line that is valid UTF-8 is UTF-8, which ISO 8859-1 text practically never is.
-    static func decode(_ bytes: [UInt8]) -> String {
+    package static func decode(_ bytes: [UInt8]) -> String {
         if let text = String(validating: bytes, as: UTF8.self) { return text }
         var text = ""
         var rest = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? bytes.dropFirst(3) : bytes[...]
@@ -60,7 +60,7 @@ enum PropertiesSyntax {
     }
 
     /// The value that `name=text` would give in a file, except that a line break without a backslash stays in it.
-    static func value(from text: String) throws(Malformed) -> String {
+    package static func value(from text: String) throws(Malformed) -> String {
         var joined: [Unicode.Scalar] = []
         var isContinued = false
         for physical in physicalLines(Array(text.unicodeScalars)) {
@@ -72,7 +72,7 @@ enum PropertiesSyntax {
     }
 
     /// As Java's `String.trim`, which Kafka applies to every value.
-    static func trimmed(_ text: String) -> String {
+    package static func trimmed(_ text: String) -> String {
         String(decoding: text.utf8.drop { $0 <= 32 }.reversed().drop { $0 <= 32 }.reversed(), as: UTF8.self)
     }
 
@@ -89,7 +89,7 @@ enum PropertiesSyntax {
         return lines
     }
 
-    private static func continues(_ line: ArraySlice<Unicode.Scalar>) -> Bool {
+    package static func continues(_ line: some Sequence<Unicode.Scalar>) -> Bool {
         line.reversed().prefix { $0 == "\\" }.count % 2 == 1
     }
 
@@ -124,7 +124,7 @@ enum PropertiesSyntax {
     }
 
     private static func isSeparator(_ scalar: Unicode.Scalar) -> Bool { scalar == "=" || scalar == ":" }
-    private static func isBlank(_ scalar: Unicode.Scalar) -> Bool {
+    package static func isBlank(_ scalar: Unicode.Scalar) -> Bool {
         scalar == " " || scalar == "\t" || scalar == "\u{0C}"
     }
 }

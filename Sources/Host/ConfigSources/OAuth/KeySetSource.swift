@@ -1,29 +1,36 @@
 import Authentication
 import HTTPClients
-import Principals
+package import Principals
 import Synchronization
-import TLS
+package import TLS
 
 /// Keeps a key set (JWKS) current. When a refresh fails, the previous keys stay in use.
 /// A valid set without keys is no failure: it withdraws them all.
-final class KeySetSource: Sendable {
-    struct Settings: Equatable, Sendable {
-        var endpoint: OAuthEndpoint
+package final class KeySetSource: Sendable {
+    package struct Settings: Equatable, Sendable {
+        package var endpoint: OAuthEndpoint
         var tls: TLSSettings
         var refreshMs: Int64
         var backoff: Refresher.Backoff
+
+        package init(
+            endpoint: OAuthEndpoint, tls: TLSSettings, refreshMs: Int64, backoffMs: Int64, backoffMaxMs: Int64
+        ) {
+            (self.endpoint, self.tls, self.refreshMs) = (endpoint, tls, refreshMs)
+            backoff = Refresher.Backoff(initialMs: backoffMs, maximumMs: backoffMaxMs)
+        }
     }
 
     private static let timeoutMs: Int64 = 10_000
     private static let refreshMinMs: Int64 = 100
     private static let filePollMs: Int64 = 1000
 
-    let settings: Settings
-    let keys: SharedKeySet
+    package let settings: Settings
+    package let keys: SharedKeySet
     private let refresher: Refresher
     private let loadedDocument: Mutex<[UInt8]?> = Mutex(nil)
 
-    init(_ settings: Settings) {
+    package init(_ settings: Settings) {
         let refresher = Refresher(backoff: settings.backoff)
         self.settings = settings
         self.refresher = refresher
@@ -32,7 +39,7 @@ final class KeySetSource: Sendable {
 
     /// Blocks until the keys are loaded.
     /// - Parameter onChange: called with the key ids after the first load, and whenever they change.
-    func start(
+    package func start(
         onChange: @escaping @Sendable ([String]) -> Void, onFailure: @escaping @Sendable (OAuthError) -> Void
     ) throws(OAuthError) {
         let load: Refresher.Load = { [self] () throws(OAuthError) in
@@ -44,11 +51,11 @@ final class KeySetSource: Sendable {
     }
 
     /// Reads a key set in a file, and contacts no server.
-    func checkFile() throws(OAuthError) {
+    package func checkFile() throws(OAuthError) {
         if case .file = settings.endpoint { _ = try replaceKeys(with: fetch()) }
     }
 
-    func stop() { refresher.stop() }
+    package func stop() { refresher.stop() }
 
     /// - Returns: whether the key ids have changed.
     private func replaceKeys(with document: [UInt8]) throws(OAuthError) -> Bool {
@@ -67,7 +74,7 @@ final class KeySetSource: Sendable {
         switch settings.endpoint {
         case .file(let path): return try OAuthEndpoint.read(file: path)
         case .remote(let remote):
-            let response = try HTTPRequest(remote: remote, tls: settings.tls, timeoutMs: Self.timeoutMs)
+            let response = try HTTPRequest(url: remote, tls: settings.tls, timeoutMs: Self.timeoutMs)
                 .send()
             guard response.status == 200 else { throw response.failure() }
             return response.body

@@ -2,13 +2,14 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Messages
-package import Metadata
+import Metadata
 import SecurityAdmin
 import Vocabulary
 
 extension ACLFilter {
-    package mutating func select(_ resource: ACLResource, pattern: Pattern) {
+    mutating func select(_ resource: ACLResource, pattern: Pattern) {
         resourceType = resource.type
         resourceName = resource.name.exact
         self.pattern = pattern
@@ -17,8 +18,7 @@ extension ACLFilter {
 
 extension [ACLFilter] {
     /// One filter for each combination of a filter and a value. Without values, the filters stay as they are.
-    package func expanded<Value>(by values: [Value], _ apply: (inout ACLFilter, Value) -> Void) -> [ACLFilter]
-    {
+    func expanded<Value>(by values: [Value], _ apply: (inout ACLFilter, Value) -> Void) -> [ACLFilter] {
         if values.isEmpty { return self }
         return flatMap { filter in
             values.map { value in
@@ -29,7 +29,7 @@ extension [ACLFilter] {
         }
     }
 
-    package func expanded(by principals: ACLPrincipalOptions) -> [ACLFilter] {
+    func expanded(by principals: ACLPrincipalOptions) -> [ACLFilter] {
         expanded(by: principals.all) { $0.principal = $1.exact }.expanded(by: principals.host) {
             $0.host = $1.exact
         }
@@ -37,18 +37,12 @@ extension [ACLFilter] {
 }
 
 /// The ACLs that a request changed, and its errors.
-package struct ACLOutcome {
-    package var changed: [ACLBinding] = []
-    package var problems: [String] = []
-    package let isAssumedDone: Bool
+struct ACLOutcome {
+    var changed: [ACLBinding] = []
+    var problems: [String] = []
+    var isAssumedDone: Bool = false
 
-    package init(changed: [ACLBinding] = [], problems: [String] = [], isAssumedDone: Bool = false) {
-        self.isAssumedDone = isAssumedDone
-        self.changed = changed
-        self.problems = problems
-    }
-
-    package func report(_ verb: String, asJSON: Bool) throws {
+    func report(_ verb: String, asJSON: Bool) throws {
         ACLText.show(changed, asJSON: asJSON)
         if !asJSON, !changed.isEmpty { complain("\(verb) \(count(changed.count, "ACL"))") }
         for problem in Set(problems).sorted() { complain("error: \(problem)") }
@@ -57,12 +51,12 @@ package struct ACLOutcome {
 }
 
 /// `ACLOperations` with the CLI's error messages.
-package struct ACLSession {
+struct ACLSession {
     private let session: AdminSession
 
-    package init(_ connection: ConnectionOptions) throws { session = try AdminSession(connection) }
+    init(_ connection: ConnectionOptions) throws { session = try AdminSession(connection) }
 
-    package func describe(_ filters: [ACLFilter]) throws -> [ACLBinding] {
+    func describe(_ filters: [ACLFilter]) throws -> [ACLBinding] {
         guard let bindings = try describeIfEnabled(filters) else {
             throw Failure.failed(Self.problem(.securityDisabled, nil, needs: .describe))
         }
@@ -70,19 +64,19 @@ package struct ACLSession {
     }
 
     /// - Returns: nil if the cluster has no authorizer.
-    package func describeIfEnabled(_ filters: [ACLFilter]) throws -> [ACLBinding]? {
+    func describeIfEnabled(_ filters: [ACLFilter]) throws -> [ACLBinding]? {
         try run(needs: .describe) { try $0.describe(filters) }
     }
 
-    package func create(_ bindings: [ACLBinding]) throws -> ACLOutcome {
+    func create(_ bindings: [ACLBinding]) throws -> ACLOutcome {
         try change { try $0.create(bindings) }
     }
 
-    package func delete(_ filters: [ACLFilter]) throws -> ACLOutcome { try change { try $0.delete(filters) } }
+    func delete(_ filters: [ACLFilter]) throws -> ACLOutcome { try change { try $0.delete(filters) } }
 
     /// Properties of one broker. A property that the broker withholds has no entry.
     /// - Returns: nil if this client may not read them.
-    package func brokerProperties(_ names: [String]) throws -> [String: String]? {
+    func brokerProperties(_ names: [String]) throws -> [String: String]? {
         let view = try session.refresh()
         guard let id = view.brokers[view.controller] == nil ? view.brokers.keys.min() : view.controller else {
             return nil
@@ -127,7 +121,7 @@ package struct ACLSession {
 }
 
 /// Prints a broker's refusal, and for a denial the operation that the client needs on the cluster.
-package func needing<Value>(_ operation: ACLOperation, _ body: () throws -> Value) throws -> Value {
+func needing<Value>(_ operation: ACLOperation, _ body: () throws -> Value) throws -> Value {
     do { return try body() } catch ClientError.broker(let code, let message) {
         throw Failure.failed(brokerProblem(code, message, needs: "\(operation.word) on the cluster"))
     }

@@ -3,7 +3,7 @@ import TLS
 
 /// One blocking request to an identity provider.
 struct HTTPRequest: Sendable {
-    let remote: OAuthEndpoint.Remote
+    let url: HTTPURL
     let tls: TLSSettings
     let timeoutMs: Int64
     var headers: [(name: String, value: String)] = []
@@ -11,8 +11,6 @@ struct HTTPRequest: Sendable {
     var body: String?
 
     func send() throws(OAuthError) -> HTTPResponse {
-        let origin = remote.origin
-        let url = HTTPURL(host: origin.host, port: origin.port, usesTLS: origin.usesTLS, path: remote.path)
         var message = HTTPMessage(
             method: body == nil ? "GET" : "POST", url: url,
             headers: ["accept": "application/json, application/jwk-set+json", "connection": "close"],

@@ -1,10 +1,9 @@
-import Assembly
 import Configuration
 import Glibc
-import Metadata
+package import Metadata
 import Vocabulary
 
-/// A broker's properties, from a file in Java's syntax, the environment and the command line.
+/// Properties, from a file in Java's syntax, the environment and the command line.
 ///
 /// Each property remembers where it was set, so that every message can say where.
 package struct Properties: Sendable {
@@ -30,30 +29,31 @@ package struct Properties: Sendable {
     package private(set) var warnings: [SettingsProblem] = []
     package private(set) var ignored: [Ignored] = []
     /// What was done to prepare the start, for the log.
-    package internal(set) var notes: [String] = []
+    package var notes: [String] = []
     /// The paths of PEM values that were read from files, by their text. Listeners watch those files.
-    var pemFiles: [String: String] = [:]
-    var initialTopics: [NewTopic] = []
-    private var isResolved = false
+    package var pemFiles: [String: String] = [:]
+    package var initialTopics: [NewTopic] = []
+    package var isResolved = false
 
     package init() {}
 
     /// - Parameter source: the file's name, for messages.
-    package init(bytes: [UInt8], source: String) {
+    package init(bytes: [UInt8], source: String, isKnown: (String) -> Bool) {
         let text = PropertiesSyntax.decode(bytes)
-        self.init(parsing: text, source: source)
+        self.init(parsing: text, source: source, isKnown: isKnown)
         let lossy = String(decoding: bytes, as: UTF8.self)
-        if lossy.exact != text.exact { keepExistingDirectories(of: Properties(parsing: lossy, source: source)) }
+        if lossy.exact != text.exact { keepExistingDirectories(of: Properties(parsing: lossy, source: source, isKnown: isKnown)) }
     }
 
     /// - Parameter source: the file's name, for messages.
-    package init(parsing text: String, source: String) {
+    /// - Parameter isKnown: tells the name of a property from the rest of a comment or a line of a secret.
+    package init(parsing text: String, source: String, isKnown: (String) -> Bool) {
         if text.utf8.prefix(8).contains(0) || text.hasPrefix("\u{FFFD}\u{FFFD}") || text.hasPrefix("ÿþ") || text.hasPrefix("þÿ") {
             refuse(source, "the file is not UTF-8; save it as UTF-8")
             return
         }
         for line in PropertiesSyntax.lines(of: text) {
-            do { try add(line, place: "\(source):\(line.number)") } catch { refuse("\(source):\(line.number)", error.message) }
+            do { try add(line, place: "\(source):\(line.number)", isKnown) } catch { refuse("\(source):\(line.number)", error.message) }
         }
     }
 
@@ -68,15 +68,15 @@ package struct Properties: Sendable {
     }
 
     /// The name that `text` starts with. The rest may be a secret, even after a misspelled name or a wrong separator.
-    static func withoutValue(_ text: String) -> String {
+    package static func withoutValue(_ text: String) -> String {
         String(PropertiesSyntax.trimmed(text).prefix { !$0.isWhitespace && !"=:\u{FF1D}\u{FF1A}".contains($0) })
     }
 
-    static func isQuoted(_ value: String) -> Bool {
+    package static func isQuoted(_ value: String) -> Bool {
         value.count > 1 && value.first == value.last && (value.first == "\"" || value.first == "'")
     }
 
-    static func unquoted(_ value: String) -> String { isQuoted(value) ? String(value.dropFirst().dropLast()) : value }
+    package static func unquoted(_ value: String) -> String { isQuoted(value) ? String(value.dropFirst().dropLast()) : value }
 
     package mutating func setDefault(_ name: String, _ value: String, place: String = "default") {
         if self[name] == nil { set(name, value, place: place) }
@@ -85,37 +85,23 @@ package struct Properties: Sendable {
     package subscript(name: String) -> String? { property(name)?.value }
     package func property(_ name: String) -> Property? { properties.first { $0.name == name } }
 
-    /// What a broker uses: without the properties that only Kafka has, and with the providers' variables replaced.
-    package var resolved: Properties {
-        if isResolved { return self }
-        var result = self
-        ForeignProperties.remove(from: &result)
-        ConfigProviders.resolve(&result)
-        for property in result.properties where Self.isQuoted(property.value) {
-            guard [.string, .list, .password].contains(ConfigCatalogue.broker[property.name]?.type) else { continue }
-            result.warn(property.place, "the quotation marks are part of the value of '\(property.name)'")
-        }
-        result.isResolved = true
-        return result
-    }
-
     /// An existing property keeps its position.
-    mutating func set(_ name: String, _ value: String, place: String) {
+    package mutating func set(_ name: String, _ value: String, place: String) {
         let property = Property(name: name, value: value, place: place)
         if let index = properties.firstIndex(where: { $0.name == name }) { properties[index] = property } else { properties.append(property) }
     }
 
-    mutating func remove(_ name: String) { properties.removeAll { $0.name == name } }
-    mutating func refuse(_ place: String, _ message: String) { problems.append(SettingsProblem(place: place, message: message)) }
-    mutating func warn(_ place: String, _ message: String) { warnings.append(SettingsProblem(place: place, message: message)) }
+    package mutating func remove(_ name: String) { properties.removeAll { $0.name == name } }
+    package mutating func refuse(_ place: String, _ message: String) { problems.append(SettingsProblem(place: place, message: message)) }
+    package mutating func warn(_ place: String, _ message: String) { warnings.append(SettingsProblem(place: place, message: message)) }
 
-    mutating func ignore(_ name: String, place: String, reason: String, deservesWarning: Bool = true) {
+    package mutating func ignore(_ name: String, place: String, reason: String, deservesWarning: Bool = true) {
         ignored.append(Ignored(name: name, place: place, reason: reason, deservesWarning: deservesWarning))
     }
 
-    private mutating func add(_ line: PropertiesSyntax.Line, place: String) throws(PropertiesSyntax.Malformed) {
+    private mutating func add(_ line: PropertiesSyntax.Line, place: String, _ isKnownName: (String) -> Bool) throws(PropertiesSyntax.Malformed) {
         let (name, value) = try PropertiesSyntax.entry(in: line)
-        let isKnown = ConfigCatalogue.broker[name] != nil
+        let isKnown = isKnownName(name)
         if line.followsStrayCR, !isKnown, !line.text.contains("=") {
             // Usually the rest of a comment. Kafka ignores it as an unknown property.
             return warn(place, "the text after a stray CR is not a property and is ignored; convert the line ends to LF")

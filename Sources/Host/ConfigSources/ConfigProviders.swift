@@ -1,6 +1,5 @@
 import Configuration
 import Glibc
-import Metadata
 import Vocabulary
 
 /// Replaces `${NAME:PATH:KEY}` in a configuration file with values from other files or the environment, so that the
@@ -23,17 +22,19 @@ package struct ConfigProviders {
     ]
 
     private let property: (String) -> String?
+    private let isKnown: (String) -> Bool
     private let names: [String]
 
     /// - Parameter property: looks up `config.providers` and the providers' settings.
-    package init(property: @escaping (String) -> String?) {
+    package init(isKnown: @escaping (String) -> Bool, property: @escaping (String) -> String?) {
+        self.isKnown = isKnown
         self.property = property
         names = ConfigDefinition.list(property("config.providers") ?? "")
     }
 
     /// Replaces the variables, and removes the settings of the providers.
-    static func resolve(_ properties: inout Properties) {
-        let providers = ConfigProviders { [properties] in properties[$0] }
+    package static func resolve(_ properties: inout Properties, isKnown: @escaping (String) -> Bool) {
+        let providers = ConfigProviders(isKnown: isKnown) { [properties] in properties[$0] }
         for property in properties.properties {
             if providers.names.contains(where: { providers.settings(of: $0).contains(property.name) }) {
                 properties.remove(property.name)
@@ -113,7 +114,7 @@ package struct ConfigProviders {
             throw Failure(message: "\(error)")
         }
         if kind == .directory { return String(decoding: bytes, as: UTF8.self) }
-        guard let value = Properties(bytes: bytes, source: file)[key] else {
+        guard let value = Properties(bytes: bytes, source: file, isKnown: isKnown)[key] else {
             throw Failure(message: "\(file) has no property '\(key)'")
         }
         return value

@@ -95,7 +95,7 @@ package final class OAuthTokenSource: Sendable {
         }
     }
 
-    private func grantRequest(to remote: OAuthEndpoint.Remote) -> HTTPRequest {
+    private func grantRequest(to remote: HTTPURL) -> HTTPRequest {
         let credentials = [settings.clientID, settings.clientSecret]
             .map { settings.encodesCredentials ? Self.formEncoded($0) : $0 }.joined(separator: ":")
         // As in Kafka, the scope is sent as written unless encoding is on, so it may be encoded already.
@@ -103,7 +103,7 @@ package final class OAuthTokenSource: Sendable {
             "&scope=" + (settings.encodesCredentials ? Self.formEncoded($0) : $0)
         }
         return HTTPRequest(
-            remote: remote, tls: settings.tls, timeoutMs: settings.timeoutMs,
+            url: remote, tls: settings.tls, timeoutMs: settings.timeoutMs,
             headers: [
                 ("Authorization", "Basic " + Base64.encode(Array(credentials.utf8))),
                 ("Content-Type", "application/x-www-form-urlencoded"), ("Cache-Control", "no-cache"),
@@ -111,14 +111,7 @@ package final class OAuthTokenSource: Sendable {
     }
 
     private static func formEncoded(_ text: String) -> String {
-        text.utf8.map { byte in
-            let character = Character(Unicode.Scalar(byte))
-            if byte < 0x80, character.isLetter || character.isNumber || "-._*".contains(character) {
-                return String(character)
-            }
-            return character == " "
-                ? "+" : (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
-        }.joined()
+        Text.percentEncoded(text, except: "-._* ").replacing(" ", with: "+")
     }
 
     private static func remainingMs(of token: String) -> Int64? {

@@ -10,3 +10,9 @@ extension DescribedGroup.StreamsThread {
         ]
     }
 }
+
+extension ClusterDiagnosis.Finding {
+    package var json: JSON {
+        ["code": .string(code), "message": .string(message), "remedy": .string(remedy)]
+    }
+}

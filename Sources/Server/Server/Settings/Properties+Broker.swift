@@ -1,0 +1,33 @@
+import Assembly
+@_exported import ConfigSources
+import Configuration
+
+extension Properties {
+    package init(bytes: [UInt8], source: String) {
+        self.init(bytes: bytes, source: source, isKnown: Self.isBrokerProperty)
+    }
+
+    package init(parsing text: String, source: String) {
+        self.init(parsing: text, source: source, isKnown: Self.isBrokerProperty)
+    }
+
+    /// What a broker uses: without the properties that only Kafka has, and with the providers' variables replaced.
+    package var resolved: Properties {
+        if isResolved { return self }
+        var result = self
+        ForeignProperties.remove(from: &result)
+        ConfigProviders.resolve(&result, isKnown: Self.isBrokerProperty)
+        for property in result.properties where Self.isQuoted(property.value) {
+            guard [.string, .list, .password].contains(ConfigCatalogue.broker[property.name]?.type) else {
+                continue
+            }
+            result.warn(property.place, "the quotation marks are part of the value of '\(property.name)'")
+        }
+        result.isResolved = true
+        return result
+    }
+
+    private static func isBrokerProperty(_ name: String) -> Bool { ConfigCatalogue.broker[name] != nil }
+
+    var advertisedListeners: [Listener] { (try? Listener.list(self["advertised.listeners"] ?? "")) ?? [] }
+}
