@@ -3,14 +3,14 @@
 /// evhttp truncates a line at NUL and accepts bare LF, folded lines and spaces in field names. A proxy could frame
 /// such a request differently, and most of it is no longer visible after parsing.
 package struct HTTPHeadScanner {
-    package static let apiPrefix = "/api/"
+    static let apiPrefix = "/api/"
     private static let fieldsMax = 256
     private static let tokenSymbols = Array("!#$%&'*+-.^_`|~".utf8)
 
     /// Limited by evhttp, which rejects an oversized head.
     private var line: [UInt8] = []
     private var lineCount = 0
-    package private(set) var isMalformed = false
+    private(set) var isMalformed = false
     package private(set) var isComplete = false
     /// Without the empty lines before the request line.
     package private(set) var byteCount = 0
@@ -20,12 +20,12 @@ package struct HTTPHeadScanner {
     package private(set) var path = ""
     package private(set) var fields: [(name: String, value: String)] = []
     /// `Int.max` if it overflows.
-    package private(set) var contentLength: Int?
+    private(set) var contentLength: Int?
 
     package init(isForAPI: Bool = false) { self.isForAPI = isForAPI }
 
     package var isValid: Bool { isComplete && !isMalformed }
-    package var fieldCount: Int { max(0, lineCount - 1) }
+    var fieldCount: Int { max(0, lineCount - 1) }
 
     /// Consumes bytes up to the end of the head, or up to the first error.
     /// - Returns: how many of them belong to empty lines before the request line, which a server should ignore.

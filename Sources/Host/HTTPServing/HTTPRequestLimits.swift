@@ -2,10 +2,10 @@ import Host
 
 /// The size limits of a request, and the API's responses to a request that exceeds one.
 package enum HTTPRequestLimits {
-    package static let headBytesMax: Int = 16 << 10
-    package static let bodyBytesMax: Int = 64 << 10
+    static let headBytesMax: Int = 16 << 10
+    static let bodyBytesMax: Int = 64 << 10
     /// Enough for a record of 1 MiB in Base64.
-    package static let apiBodyBytesMax: Int = 2 << 20
+    static let apiBodyBytesMax: Int = 2 << 20
 
     /// For a login, and for any body whose sender has not been identified.
     package static let anonymousBodyBytesMax: Int = 16 << 10

@@ -112,7 +112,7 @@ extension AdminConnection {
     }
 
     /// For a list of groups or transactions. A broker that forwards collects the whole list itself.
-    package func callCoordinators<Request: RequestMessage>(_ request: Request, versionMin: Int16 = 0) throws
+    func callCoordinators<Request: RequestMessage>(_ request: Request, versionMin: Int16 = 0) throws
         -> [(broker: BrokerID, response: Request.Response)]
     {
         try coordinators == nil ? [(.none, call(request))] : callAll(request, versionMin: versionMin)

@@ -14,10 +14,10 @@ package struct StoredConfigs {
     /// A configured value that is not the one in force.
     package struct Override: Equatable {
         package let property: String
-        package let storedName: String
+        let storedName: String
         /// Nil for a secret.
-        package let storedValue: String?
-        package let isClusterDefault: Bool
+        let storedValue: String?
+        let isClusterDefault: Bool
         /// Makes the configured value apply.
         package let command: String
     }

@@ -30,16 +30,16 @@ package struct BrokerSettings: Sendable {
     package var zookeeperListeners: [Listener]
     package var logDirs: [String]
     /// Where the journals of these lie, one for each.
-    package var journalDirs: [String]
+    var journalDirs: [String]
     /// Nil: no HTTP.
     package var httpListener: Listener?
     /// Shares the TLS settings of `httpListener`.
     package var registryListener: Listener?
     /// Nobody asked for that port: Kafka opens none.
-    package var mayMoveHTTP = false
+    var mayMoveHTTP = false
     package var backlog: Int32
     package var connectionsMax: Int
-    package var connectionsPerAddressMax: Int
+    var connectionsPerAddressMax: Int
     package var connectionsPerAddressOverrides: [String: Int]
     /// Threads that open and recover logs at the start.
     package var recoveryThreads: Int
@@ -48,7 +48,7 @@ package struct BrokerSettings: Sendable {
     package var broker: BrokerConfig
     /// The listeners that use TLS.
     package var tls: [TLSListenerSettings]
-    package var saslServices: SASLServices
+    var saslServices: SASLServices
     var objectStore: StoreSettings?
     /// Logged at the start.
     package var warnings: [LogLine] = []

@@ -8,7 +8,7 @@ package import TLS
 
 /// A listener that uses TLS.
 package struct TLSListenerSettings: Sendable {
-    package static let httpName: String = "HTTP"
+    static let httpName: String = "HTTP"
 
     package let name: String
     package let usesSASL: Bool
