@@ -30,16 +30,16 @@ package struct BrokerSettings: Sendable {
     package var zookeeperListeners: [Listener]
     package var logDirs: [String]
     /// Where the journals of these lie, one for each.
-    package var journalDirs: [String]
+    var journalDirs: [String]
     /// Nil: no HTTP.
     package var httpListener: Listener?
     /// Shares the TLS settings of `httpListener`.
     package var registryListener: Listener?
     /// Nobody asked for that port: Kafka opens none.
-    package var mayMoveHTTP = false
+    var mayMoveHTTP = false
     package var backlog: Int32
     package var connectionsMax: Int
-    package var connectionsPerAddressMax: Int
+    var connectionsPerAddressMax: Int
     package var connectionsPerAddressOverrides: [String: Int]
     /// Threads that open and recover logs at the start.
     package var recoveryThreads: Int
@@ -48,7 +48,7 @@ package struct BrokerSettings: Sendable {
     package var broker: BrokerConfig
     /// The listeners that use TLS.
     package var tls: [TLSListenerSettings]
-    package var saslServices: SASLServices
+    var saslServices: SASLServices
     var objectStore: StoreSettings?
     /// Logged at the start.
     package var warnings: [LogLine] = []
@@ -156,8 +156,7 @@ package struct BrokerSettings: Sendable {
         withoutEffect += security.unapplied(isSecured: isSecured, hasAuthorizer: broker.authorizer != nil, &reader)
         let unusedSASL = saslServices.warnings.filter { $0.1 == "properties" }.flatMap { ConfigDefinition.list($0.2) }
         self.broker.ignoredConfigs = IgnoredConfigs(.all, ofFile: withoutEffect + unusedSASL, listeners: limited, tlsListeners: tls.map(\.name))
-        let certified = tls.filter { $0.settings.clientAuthentication == .required }.map(\.name)
-        warnings = SecurityWarnings(self, superUsers: superUsers, certified: Set(certified)).lines
+        warnings = SecurityWarnings(self, superUsers: superUsers).lines
         objectStore = reader.objectStore(warnings: &warnings)
         if logDirs.isEmpty { reader.add("log.dirs", "no directory is set; list at least one") }
         if Set(logDirs).count != logDirs.count { reader.add("log.dirs", "a directory is listed twice; remove the duplicate") }
@@ -224,5 +223,6 @@ package struct BrokerSettings: Sendable {
 package struct SettingsProblems: Error, Sendable, CustomStringConvertible {
     package let problems: [SettingsProblem]
     package init(problems: [SettingsProblem]) { self.problems = problems }
+    init(place: String, message: String) { problems = [SettingsProblem(place: place, message: message)] }
     package var description: String { problems.map(\.description).joined(separator: "\n") }
 }
