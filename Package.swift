@@ -109,7 +109,7 @@ let modules: [Module] = [
 
     Module("Broker/AdminAPIs", optimize: .off, uses: "BrokerCore BrokerRuntime Configuration Consensus CoreProperties HashTreeCollections LogMaintenance Messages Metadata Partitions Peers Ports Quorum Replicas Requests Shares Telemetry Vocabulary"),
     Module("Broker/BrokerCore", uses: "BrokerRuntime CommitLog Configuration LogMaintenance Metadata Partitions Ports Quorum Replicas Replication Requests Vocabulary"),
-    Module("Broker/BrokerRuntime", uses: "Authentication CommitLog Configuration Coordinators CoreProperties Cryptography HashTreeCollections Messages Metadata Partitions Ports Principals Vocabulary Wire"),
+    Module("Broker/BrokerRuntime", uses: "Authentication CommitLog Configuration CoreProperties Cryptography HashTreeCollections Messages Metadata Partitions Ports Principals Vocabulary Wire"),
     Module("Broker/ClusterAPIs", optimize: .size, uses: "BrokerCore BrokerRuntime Configuration HashTreeCollections Messages Metadata Partitions Ports Requests Vocabulary"),
     Module("Broker/CoordinatorRuntime", optimize: .size, uses: "BrokerRuntime CommitLog Coordinators Messages Metadata Partitions Records Replication Requests Vocabulary Wire"),
     Module("Broker/Coordinators", uses: "CRegex HeapModule Messages Metadata Vocabulary Wire"),
@@ -148,7 +148,7 @@ let modules: [Module] = [
     Module("Features/Transactions/TransactionAPIs", optimize: .size, uses: "BrokerCore BrokerRuntime CommitLog Configuration CoordinatorRuntime Coordinators HashTreeCollections Messages Metadata Partitions Records Replicas Replication Requests Transactions Vocabulary Wire"),
     Module("Features/Transactions/Transactions", optimize: .size, uses: "Configuration Coordinators HashTreeCollections Messages Metadata Vocabulary Wire"),
     Module("Features/Znodes/ZnodeArchive", optimize: .cold, uses: "CSnappy CZlib Coordination Vocabulary"),
-    Module("Features/Znodes/Znodes", uses: "Authentication BrokerCore BrokerRuntime CCrypto Configuration Consensus Coordination Cryptography HashTreeCollections Metadata MetadataLog Partitions Peers Ports Quorum Vocabulary Wire ZooKeeper"),
+    Module("Features/Znodes/Znodes", uses: "Authentication BrokerCore BrokerRuntime CCrypto Configuration Consensus Coordination Cryptography HashTreeCollections Metadata MetadataLog Partitions Peers Quorum Vocabulary Wire ZooKeeper"),
 
     Module("Host/CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
     Module("Host/ConfigSources", optimize: .off, uses: "Authentication Configuration HTTPClients JSONValues Metadata Platform Principals TLS Vocabulary"),
@@ -159,11 +159,11 @@ let modules: [Module] = [
     Module("Host/Platform", optimize: .size, uses: "Logging SystemCalls Vocabulary"),
     Module("Host/TLS", optimize: .size, uses: "CSSL SystemCalls"),
 
-    Module("Server/Assembly", optimize: .size, uses: "AdminAPIs BrokerCore BrokerRuntime ClientAPIs ClusterAPIs CommitLog Configuration GroupAPIs Groups HealthChecks Journal LinkMonitoring Metadata Partitions Ports ProduceFetch Quorum RemoteLog Replicas Requests SchemaAPIs SchemaConfiguration SecurityAPIs ShareAPIs Shares Telemetry Tiering TransactionAPIs Transactions Vocabulary Znodes"),
+    Module("Server/Assembly", optimize: .size, uses: "AdminAPIs BrokerCore BrokerRuntime ClientAPIs ClusterAPIs CommitLog Configuration GroupAPIs HealthChecks Journal LinkMonitoring Metadata Partitions Ports ProduceFetch Quorum Replicas Requests SchemaAPIs SecurityAPIs ShareAPIs Tiering TransactionAPIs Vocabulary Znodes"),
     Module("Server/CAssets", kind: .c, data: "console report openapi.json"),
     Module("Server/CSearch", kind: .c),
     Module("Server/Server", optimize: .off, uses: "Assembly Authentication BrokerCore BrokerRuntime CLinux CommitLog ConfigSources Configuration CoreProperties Cryptography Groups HTTPClients HTTPServing Host Logging Messages Metadata MetadataLog ObjectStores Partitions Platform Ports Principals RemoteLog Replicas SchemaConfiguration SecurityAPIs TLS Telemetry Vocabulary Znodes"),
-    Module("Server/WebConsole", optimize: .cold, uses: "Admin Authentication BrokerCore BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Configuration Coordination CoreProperties Cryptography HTTPClients HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions PlacementAdmin Platform Records SchemaAPIs SchemaClient SchemaModel SchemaRegistry Schemas SecurityAdmin Server Shares Telemetry Vocabulary Wire Znodes"),
+    Module("Server/WebConsole", optimize: .cold, uses: "Admin Authentication BrokerCore BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Configuration Coordination CoreProperties Cryptography HTTPClients HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions PlacementAdmin Platform Records SchemaAPIs SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares Telemetry Vocabulary Wire Znodes"),
 
     Module("Clients/Admin", optimize: .off, uses: "Client Messages Records Vocabulary Wire"),
     Module("Clients/Client", optimize: .size, uses: "Authentication Cryptography Messages Records Vocabulary Wire ZooKeeper"),
@@ -178,15 +178,15 @@ let modules: [Module] = [
     Module("Clients/SecurityAdmin", optimize: .off, uses: "Admin Authentication Client Cryptography Messages Metadata Vocabulary"),
 
     Module("Tools/BenchLoad", uses: "Client ClientRuntime Histogram Messages Records TLS Vocabulary Wire ZooKeeper"),
-    Module("Tools/BenchTool", optimize: .off, uses: "Admin ArgumentParser Authentication BenchLoad CAssets CJansson CLinux CVersion Client ClientRuntime CommandSupport Cryptography JSONValues Messages Platform Vocabulary ZooKeeper"),
+    Module("Tools/BenchTool", optimize: .off, uses: "Admin ArgumentParser Authentication BenchLoad CAssets CJansson CLinux CVersion Client ClientRuntime ClientSockets CommandSupport Cryptography JSONValues Messages Platform Vocabulary ZooKeeper"),
     Module("Tools/CSingleThread", kind: .c),
-    Module("Tools/CommandSupport", optimize: .off, uses: "Admin ArgumentParser Authentication Client ClientRuntime ClientSessions ConfigSources Configuration CoreProperties JSONValues Messages Metadata Records SecurityAdmin TLS Vocabulary Wire ZooKeeper"),
+    Module("Tools/CommandSupport", optimize: .off, uses: "Admin ArgumentParser Authentication Client ClientRuntime ClientSessions ClientSockets ConfigSources Configuration CoreProperties JSONValues Messages Metadata Records SecurityAdmin TLS Vocabulary Wire ZooKeeper"),
     Module("Tools/MirrorCopy", uses: "Admin Client Messages Records Vocabulary Wire"),
-    Module("Tools/MirrorTool", optimize: .off, uses: "Admin ArgumentParser Assembly BrokerRuntime Client ClientRuntime CommandSupport Configuration Coordinators CoreProperties HTTPServing Host JSONValues Messages Metadata MirrorCopy Platform Records SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares TLS Vocabulary Wire"),
+    Module("Tools/MirrorTool", optimize: .off, uses: "Admin ArgumentParser Assembly BrokerRuntime Client ClientRuntime CommandSupport ConfigSources Configuration Coordinators CoreProperties HTTPServing Host JSONValues Messages Metadata MirrorCopy Platform Records SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares TLS Vocabulary Wire"),
     Module("Tools/QueueTool", optimize: .cold, uses: "Admin ArgumentParser CLinux Client ClientRuntime ClientSessions CommandSupport Configuration CoreProperties JSONValues Messages Metadata Records Shares Vocabulary"),
     Module("Tools/SchemaGenerator", optimize: .off),
     Module("Tools/SchemaTool", optimize: .off, uses: "ArgumentParser Client ClientRuntime CommandSupport JSONValues Records SchemaClient SchemaModel Schemas Vocabulary"),
-    Module("Tools/needletail", kind: .program, optimize: .off, uses: "Admin ArgumentParser Assembly Authentication BackupAdmin BenchTool BrokerRuntime CLinux CVersion Client ClientRuntime ClientSessions CommandSupport CommitLog Configuration Coordination Cryptography HTTPClients Host JSONValues Logging Messages Metadata MetadataLog MirrorTool PlacementAdmin Platform Ports Principals QueueTool Records RemoteLog SchemaTool SecurityAdmin Server TLS Telemetry Vocabulary WebConsole Wire ZnodeArchive ZooKeeper"),
+    Module("Tools/needletail", kind: .program, optimize: .off, uses: "Admin ArgumentParser Assembly Authentication BackupAdmin BenchTool BrokerRuntime CLinux CVersion Client ClientRuntime ClientSessions CommandSupport CommitLog ConfigSources Configuration Coordination Cryptography HTTPClients Host JSONValues Logging Messages Metadata MetadataLog MirrorTool PlacementAdmin Platform Ports Principals QueueTool Records RemoteLog SchemaTool SecurityAdmin Server TLS Telemetry Vocabulary WebConsole Wire ZnodeArchive ZooKeeper"),
     Module("Tools/schemagen", kind: .program, optimize: .off, uses: "SchemaGenerator"),
     Module("Tools/simulate", kind: .program, optimize: .off, uses: "ArgumentParser Simulation Vocabulary CSingleThread"),
 

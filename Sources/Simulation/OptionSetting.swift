@@ -1,6 +1,5 @@
 import Assembly
 import Configuration
-import SimulatedDisk
 
 /// One `name=value` that overrides what the seed drew, as in `simulate --set voters=3`.
 package struct OptionSetting {

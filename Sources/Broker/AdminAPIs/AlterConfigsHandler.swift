@@ -7,30 +7,28 @@ import Vocabulary
 
 /// AlterConfigs (33): replaces all of a resource's values. Source: KIP-133.
 struct AlterConfigsHandler: APIHandler {
+    typealias Request = AlterConfigsRequest
+
     let loop: ControlEnvironment
     let controller: ControllerClient
 
     /// `route` checks each resource.
-    static func accesses(of request: AlterConfigsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: AlterConfigsRequest, with router: Router) -> Route<
-        AlterConfigsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(request, items: \.resources, appending: \.responses, .toBroker) {
             router.destination(for: .alterConfigs, onConfigResource: $0.resourceType, name: $0.resourceName)
         }
     }
 
-    static func errorResponse(to request: AlterConfigsRequest, _ error: ErrorCode, version: Int16)
-        -> AlterConfigsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(
             request.resources.map {
                 (.init(type: $0.resourceType, name: $0.resourceName), MetadataError(error))
             })
     }
 
-    func handle(_ request: AlterConfigsRequest, _ reply: Reply<AlterConfigsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let changes = ConfigChanges(loop: loop, controller: controller, context: reply.context)
         var replacements: [ConfigReplacement] = []
         for resource in request.resources {
@@ -65,9 +63,7 @@ struct AlterConfigsHandler: APIHandler {
 }
 
 extension AlterConfigsHandler: AuditedHandler {
-    static func changes(
-        _ request: AlterConfigsRequest, _ response: AlterConfigsResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         if request.validateOnly { return [] }
         var errors: [ConfigChanges.Key: Int16] = [:]
         for result in response.responses {

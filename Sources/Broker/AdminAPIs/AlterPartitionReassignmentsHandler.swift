@@ -7,15 +7,15 @@ import Vocabulary
 
 /// AlterPartitionReassignments (45). Source: KIP-455.
 struct AlterPartitionReassignmentsHandler: AnyBrokerHandler {
+    typealias Request = AlterPartitionReassignmentsRequest
+
     let controller: ControllerClient
 
-    static func accesses(of request: AlterPartitionReassignmentsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    func handle(
-        _ request: AlterPartitionReassignmentsRequest, _ reply: Reply<AlterPartitionReassignmentsResponse>
-    ) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let moves = request.topics.flatMap { topic in
             topic.partitions.map {
                 Reassignment(
@@ -55,10 +55,7 @@ struct AlterPartitionReassignmentsHandler: AnyBrokerHandler {
 }
 
 extension AlterPartitionReassignmentsHandler: AuditedHandler {
-    static func changes(
-        _ request: AlterPartitionReassignmentsRequest, _ response: AlterPartitionReassignmentsResponse,
-        version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         var errors: [ExactText: [Int32: Int16]] = [:]
         for topic in response.responses {
             errors[topic.name] = Dictionary(topic.partitions.map { ($0.partitionIndex, $0.errorCode) }) {

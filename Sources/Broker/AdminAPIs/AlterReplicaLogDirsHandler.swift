@@ -9,15 +9,15 @@ import Vocabulary
 
 /// AlterReplicaLogDirs (34): moves replicas between a broker's log directories. Source: KIP-113.
 struct AlterReplicaLogDirsHandler: APIHandler {
+    typealias Request = AlterReplicaLogDirsRequest
+
     let mover: LogMover
 
-    static func accesses(of request: AlterReplicaLogDirsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    static func route(_ request: AlterReplicaLogDirsRequest, with router: Router) -> Route<
-        AlterReplicaLogDirsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         guard router.isBrokerAmbiguous else {
             return router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .replicaNotAvailable)
         }
@@ -39,13 +39,11 @@ struct AlterReplicaLogDirsHandler: APIHandler {
             ?? Route(rejecting: .replicaNotAvailable)
     }
 
-    static func errorResponse(
-        to request: AlterReplicaLogDirsRequest, _ error: ErrorCode, version: Int16
-    ) -> AlterReplicaLogDirsResponse {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(to: request) { _, _ in error }
     }
 
-    func handle(_ request: AlterReplicaLogDirsRequest, _ reply: Reply<AlterReplicaLogDirsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         reply.send(Self.response(to: request, move: mover.move))
     }
 
@@ -75,9 +73,7 @@ struct AlterReplicaLogDirsHandler: APIHandler {
 }
 
 extension AlterReplicaLogDirsHandler: AuditedHandler {
-    static func changes(
-        _ request: AlterReplicaLogDirsRequest, _ response: AlterReplicaLogDirsResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         // The results of one topic are in the order in which `response(to:move:)` made them.
         var errors = Dictionary(
             response.results.map { ($0.topicName.exact, $0.partitions.map(\.errorCode)[...]) }

@@ -7,27 +7,25 @@ import Vocabulary
 
 /// CreatePartitions (37). Source: KIP-195.
 struct CreatePartitionsHandler: APIHandler {
+    typealias Request = CreatePartitionsRequest
+
     let loop: ControlEnvironment
     let controller: ControllerClient
 
     /// `route` checks each topic.
-    static func accesses(of request: CreatePartitionsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: CreatePartitionsRequest, with router: Router) -> Route<
-        CreatePartitionsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(request, items: \.topics, appending: \.results, .toBroker) {
             router.denial(of: Access(.alter, topic: $0.name)) ?? .here
         }
     }
 
-    static func errorResponse(to request: CreatePartitionsRequest, _ error: ErrorCode, version: Int16)
-        -> CreatePartitionsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(to: request, MetadataError(error))
     }
 
-    func handle(_ request: CreatePartitionsRequest, _ reply: Reply<CreatePartitionsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         var quota = MutationQuota(loop.broker, reply.context, image: loop.image, strictFrom: 3)
         var throttled: [CreatePartitionsResponse.CreatePartitionsTopicResult] = []
         let admitted = request.topics.filter { topic in
@@ -76,9 +74,7 @@ struct CreatePartitionsHandler: APIHandler {
 }
 
 extension CreatePartitionsHandler: AuditedHandler {
-    static func changes(
-        _ request: CreatePartitionsRequest, _ response: CreatePartitionsResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         if request.validateOnly { return [] }
         let counts = Dictionary(request.topics.map { ($0.name.exact, $0.count) }) { first, _ in first }
         return response.results.map {

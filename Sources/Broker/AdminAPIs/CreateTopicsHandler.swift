@@ -9,6 +9,8 @@ import Vocabulary
 
 /// CreateTopics (19). Source: KIP-4, KIP-464 (defaults), KIP-516 (ids), KIP-525 (configurations in the response).
 final class CreateTopicsHandler: APIHandler {
+    typealias Request = CreateTopicsRequest
+
     private let loop: ControlEnvironment
     private let controller: ControllerClient
 
@@ -18,23 +20,19 @@ final class CreateTopicsHandler: APIHandler {
     }
 
     /// `route` checks each topic.
-    static func accesses(of request: CreateTopicsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: CreateTopicsRequest, with router: Router) -> Route<
-        CreateTopicsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(request, items: \.topics, appending: \.topics, .toBroker) {
             router.denial(of: Access(.create, topic: $0.name)) ?? .here
         }
     }
 
-    static func errorResponse(to request: CreateTopicsRequest, _ error: ErrorCode, version: Int16)
-        -> CreateTopicsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(to: request, MetadataError(error))
     }
 
-    func handle(_ request: CreateTopicsRequest, _ reply: Reply<CreateTopicsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         var quota = MutationQuota(loop.broker, reply.context, image: loop.image, strictFrom: 6)
         var throttled: [CreateTopicsResponse.CreatableTopicResult] = []
         let admitted = request.topics.filter { topic in
@@ -129,9 +127,7 @@ final class CreateTopicsHandler: APIHandler {
 }
 
 extension CreateTopicsHandler: AuditedHandler {
-    static func changes(
-        _ request: CreateTopicsRequest, _ response: CreateTopicsResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         if request.validateOnly { return [] }
         let asked = Dictionary(request.topics.map { ($0.name.exact, $0) }) { first, _ in first }
         return response.topics.uniqued(by: \.name).map { result in

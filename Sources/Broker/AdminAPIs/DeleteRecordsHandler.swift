@@ -7,14 +7,14 @@ import Vocabulary
 
 /// DeleteRecords (21): advances log start offsets. Source: KIP-107.
 struct DeleteRecordsHandler: APIHandler {
+    typealias Request = DeleteRecordsRequest
+
     let deleter: RecordDeleter
 
     /// `route` checks each topic.
-    static func accesses(of request: DeleteRecordsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: DeleteRecordsRequest, with router: Router) -> Route<
-        DeleteRecordsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         let forwarding = Forwarding.toLeader(waitMs: max(request.timeoutMs, PendingFsync.waitMaxMs))
         return Route(request, topics: \.topics, \.partitions, results: \.topics, \.partitions, forwarding) {
             router.denial(of: Access(.delete, topic: $0.name))
@@ -23,13 +23,11 @@ struct DeleteRecordsHandler: APIHandler {
         }
     }
 
-    static func errorResponse(to request: DeleteRecordsRequest, _ error: ErrorCode, version: Int16)
-        -> DeleteRecordsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(to: request) { (-1, error) }
     }
 
-    func handle(_ request: DeleteRecordsRequest, _ reply: Reply<DeleteRecordsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let deletions = request.topics.flatMap { topic in
             topic.partitions.map {
                 (
@@ -69,9 +67,7 @@ struct DeleteRecordsHandler: APIHandler {
 }
 
 extension DeleteRecordsHandler: AuditedHandler {
-    static func changes(
-        _ request: DeleteRecordsRequest, _ response: DeleteRecordsResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         zip(request.topics, response.topics).flatMap { topic, results in
             zip(topic.partitions, results.partitions).map { asked, result in
                 AdminChange(

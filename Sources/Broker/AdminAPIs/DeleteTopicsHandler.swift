@@ -7,15 +7,15 @@ import Vocabulary
 
 /// DeleteTopics (20), by name or, from version 6, by id. Source: KIP-4, KIP-516.
 struct DeleteTopicsHandler: AnyBrokerHandler {
+    typealias Request = DeleteTopicsRequest
+
     let loop: ControlEnvironment
     let controller: ControllerClient
 
     /// `handle` checks each topic.
-    static func accesses(of request: DeleteTopicsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func errorResponse(to request: DeleteTopicsRequest, _ error: ErrorCode, version: Int16)
-        -> DeleteTopicsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = DeleteTopicsResponse()
         response.responses = topics(in: request, version: version).map {
             result($0.name, $0.id, MetadataError(error))
@@ -27,7 +27,7 @@ struct DeleteTopicsHandler: AnyBrokerHandler {
         InternalTopic(named: name) ?? loop.deletionGuards.compactMap { $0(name, loop.image) }.first
     }
 
-    func handle(_ request: DeleteTopicsRequest, _ reply: Reply<DeleteTopicsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         var response = DeleteTopicsResponse()
         var references: [TopicReference] = []
         let isForced = reply.context.clientID == InternalTopic.forceDeleteClientID
@@ -112,9 +112,7 @@ struct DeleteTopicsHandler: AnyBrokerHandler {
 }
 
 extension DeleteTopicsHandler: AuditedHandler {
-    static func changes(
-        _ request: DeleteTopicsRequest, _ response: DeleteTopicsResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         response.responses.map { result in
             let resource: Access.Resource = result.name.map { .topic($0.exact) } ?? .topicID(result.topicId)
             return AdminChange(Access(.delete, resource), "delete topic", error: result.errorCode)

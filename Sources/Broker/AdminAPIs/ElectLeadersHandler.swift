@@ -7,6 +7,8 @@ import Vocabulary
 
 /// ElectLeaders (43): preferred and unclean elections. Source: KIP-460.
 final class ElectLeadersHandler: AnyBrokerHandler {
+    typealias Request = ElectLeadersRequest
+
     /// Below the clients' default `request.timeout.ms`, so that they learn the cause.
     private static let retryMaxMs: Int32 = 15_000
 
@@ -18,19 +20,17 @@ final class ElectLeadersHandler: AnyBrokerHandler {
         self.controller = controller
     }
 
-    static func accesses(of request: ElectLeadersRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    static func errorResponse(to request: ElectLeadersRequest, _ error: ErrorCode, version: Int16)
-        -> ElectLeadersResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = response(to: request, .refused(MetadataError(error)))
         if version >= 1 { response.errorCode = error.rawValue }
         return response
     }
 
-    func handle(_ request: ElectLeadersRequest, _ reply: Reply<ElectLeadersResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard request.electionType == 0 || request.electionType == 1 else {
             var response = Self.response(
                 to: request,
@@ -87,9 +87,7 @@ final class ElectLeadersHandler: AnyBrokerHandler {
 }
 
 extension ElectLeadersHandler: AuditedHandler {
-    static func changes(
-        _ request: ElectLeadersRequest, _ response: ElectLeadersResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         let kind = request.electionType == 1 ? "unclean" : "preferred"
         guard response.errorCode == 0 else {
             return [AdminChange(Access(.alter, .cluster), "elect \(kind) leaders", error: response.errorCode)]

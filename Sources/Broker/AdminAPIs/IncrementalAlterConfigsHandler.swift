@@ -7,34 +7,28 @@ import Vocabulary
 
 /// IncrementalAlterConfigs (44): changes only the named values. Source: KIP-339.
 struct IncrementalAlterConfigsHandler: APIHandler {
+    typealias Request = IncrementalAlterConfigsRequest
+
     let loop: ControlEnvironment
     let controller: ControllerClient
 
     /// `route` checks each resource.
-    static func accesses(of request: IncrementalAlterConfigsRequest, version: Int16) -> [Access] {
-        []
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: IncrementalAlterConfigsRequest, with router: Router) -> Route<
-        IncrementalAlterConfigsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(request, items: \.resources, appending: \.responses, .toBroker) {
             router.destination(for: .alterConfigs, onConfigResource: $0.resourceType, name: $0.resourceName)
         }
     }
 
-    static func errorResponse(
-        to request: IncrementalAlterConfigsRequest, _ error: ErrorCode, version: Int16
-    ) -> IncrementalAlterConfigsResponse {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(
             request.resources.map {
                 (.init(type: $0.resourceType, name: $0.resourceName), MetadataError(error))
             })
     }
 
-    func handle(
-        _ request: IncrementalAlterConfigsRequest, _ reply: Reply<IncrementalAlterConfigsResponse>
-    ) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let changes = ConfigChanges(loop: loop, controller: controller, context: reply.context)
         var alterations: [ConfigAlteration] = []
         var loggers: Set<ConfigChanges.Key> = []
@@ -85,9 +79,7 @@ struct IncrementalAlterConfigsHandler: APIHandler {
 }
 
 extension IncrementalAlterConfigsHandler: AuditedHandler {
-    static func changes(
-        _ request: IncrementalAlterConfigsRequest, _ response: IncrementalAlterConfigsResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         if request.validateOnly { return [] }
         var errors: [ConfigChanges.Key: Int16] = [:]
         for result in response.responses {

@@ -7,19 +7,19 @@ import Vocabulary
 
 /// UpdateFeatures (57): finalizes feature levels. Source: KIP-584, KIP-1022 (one result for all, from version 2).
 struct UpdateFeaturesHandler: AnyBrokerHandler {
+    typealias Request = UpdateFeaturesRequest
+
     let controller: ControllerClient
 
-    static func accesses(of request: UpdateFeaturesRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.alter, .cluster)]
     }
 
-    static func errorResponse(to request: UpdateFeaturesRequest, _ error: ErrorCode, version: Int16)
-        -> UpdateFeaturesResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(to: request, MetadataError(error), version: version)
     }
 
-    func handle(_ request: UpdateFeaturesRequest, _ reply: Reply<UpdateFeaturesResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         if let reason = request.featureUpdates.compactMap({
             Self.problem(with: $0, from: reply.context.origin)
         }).first {
@@ -76,9 +76,7 @@ struct UpdateFeaturesHandler: AnyBrokerHandler {
 }
 
 extension UpdateFeaturesHandler: AuditedHandler {
-    static func changes(
-        _ request: UpdateFeaturesRequest, _ response: UpdateFeaturesResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         if request.validateOnly { return [] }
         return request.featureUpdates.map {
             AdminChange(

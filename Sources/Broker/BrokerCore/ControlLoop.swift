@@ -1,6 +1,4 @@
 package import BrokerRuntime
-import CommitLog
-import Metadata
 import Partitions
 import Ports
 package import Replicas

@@ -1,5 +1,4 @@
 package import Partitions
-import Ports
 import Synchronization
 import Vocabulary
 

@@ -6,23 +6,21 @@ import Vocabulary
 /// DescribeConfigs (32): the effective values, their sources and their documentation. Source: KIP-133, KIP-226,
 /// KIP-524, KIP-569.
 struct DescribeConfigsHandler: APIHandler {
+    typealias Request = DescribeConfigsRequest
+
     let loop: LoopEnvironment
 
     /// `route` checks each resource.
-    static func accesses(of request: DescribeConfigsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: DescribeConfigsRequest, with router: Router) -> Route<
-        DescribeConfigsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(request, items: \.resources, appending: \.results, .toBroker) {
             router.destination(
                 for: .describeConfigs, onConfigResource: $0.resourceType, name: $0.resourceName)
         }
     }
 
-    static func errorResponse(to request: DescribeConfigsRequest, _ error: ErrorCode, version: Int16)
-        -> DescribeConfigsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = DescribeConfigsResponse()
         response.results = request.resources.map { resource in
             var result = DescribeConfigsResponse.DescribeConfigsResult()
@@ -33,7 +31,7 @@ struct DescribeConfigsHandler: APIHandler {
         return response
     }
 
-    func handle(_ request: DescribeConfigsRequest, _ reply: Reply<DescribeConfigsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let description = ConfigDescription(
             loop.view(for: reply.context), logLevel: loop.broker.rootLogger.level, request)
         var response = DescribeConfigsResponse()

@@ -7,6 +7,8 @@ import Vocabulary
 
 /// DescribeTopicPartitions (75): topics in pages, with their eligible leader replicas. Source: KIP-966.
 final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
+    typealias Request = DescribeTopicPartitionsRequest
+
     private typealias TopicResult = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic
 
     /// Cached, so that a page does not sort all topics.
@@ -17,22 +19,16 @@ final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
     init(loop: LoopEnvironment) { self.loop = loop }
 
     /// `handle` checks each topic.
-    static func accesses(of request: DescribeTopicPartitionsRequest, version: Int16) -> [Access] {
-        []
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func errorResponse(
-        to request: DescribeTopicPartitionsRequest, _ error: ErrorCode, version: Int16
-    ) -> DescribeTopicPartitionsResponse {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         // The response has no top-level error.
         var response = DescribeTopicPartitionsResponse()
         response.topics = request.topics.map { failure(of: $0.name, error) }
         return response
     }
 
-    func handle(
-        _ request: DescribeTopicPartitionsRequest, _ reply: Reply<DescribeTopicPartitionsResponse>
-    ) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let view = loop.view(for: reply.context)
         var names =
             (request.topics.isEmpty ? allNames : Set(request.topics.map(\.name.exact)).sorted().map(\.text))[

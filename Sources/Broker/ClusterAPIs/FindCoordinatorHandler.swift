@@ -8,16 +8,16 @@ import Vocabulary
 
 /// FindCoordinator (10). The first request creates the coordinator's topic. Source: KIP-699.
 final class FindCoordinatorHandler: APIHandler {
+    typealias Request = FindCoordinatorRequest
+
     private let loop: LoopEnvironment
 
     init(loop: LoopEnvironment) { self.loop = loop }
 
     /// `route` checks each key.
-    static func accesses(of request: FindCoordinatorRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: FindCoordinatorRequest, with router: Router) -> Route<
-        FindCoordinatorRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         guard router.hasAuthorizer, request.keyType == 0 || request.keyType == 1 else {
             return Route(to: .here)
         }
@@ -31,13 +31,11 @@ final class FindCoordinatorHandler: APIHandler {
             request, items: \.coordinatorKeys, results: \.coordinators, .toBroker, destination: destination)
     }
 
-    static func errorResponse(to request: FindCoordinatorRequest, _ error: ErrorCode, version: Int16)
-        -> FindCoordinatorResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(to: request, version: version) { _, result in result.errorCode = error.rawValue }
     }
 
-    func handle(_ request: FindCoordinatorRequest, _ reply: Reply<FindCoordinatorResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard request.keyType == 0 || request.keyType == 1 else {
             return reply.send(
                 Self.response(to: request, version: reply.version) { _, result in

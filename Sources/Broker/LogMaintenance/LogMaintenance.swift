@@ -3,7 +3,6 @@ import CommitLog
 import HashTreeCollections
 import Metadata
 import Partitions
-import Ports
 package import Replicas
 import Vocabulary
 

@@ -7,14 +7,14 @@ import Vocabulary
 
 /// DescribeProducers (61): a partition's idempotent and transactional producers. Source: KIP-664.
 struct DescribeProducersHandler: APIHandler {
+    typealias Request = DescribeProducersRequest
+
     let loop: LoopEnvironment
 
     /// `route` checks each topic.
-    static func accesses(of request: DescribeProducersRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: DescribeProducersRequest, with router: Router) -> Route<
-        DescribeProducersRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(
             withoutDuplicates(request), topics: \.topics, \.partitionIndexes, results: \.topics, \.partitions,
             .toLeader(waitMs: 0)
@@ -25,13 +25,11 @@ struct DescribeProducersHandler: APIHandler {
         }
     }
 
-    static func errorResponse(
-        to request: DescribeProducersRequest, _ error: ErrorCode, version: Int16
-    ) -> DescribeProducersResponse {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(to: request) { _, _, result in result.errorCode = error.rawValue }
     }
 
-    func handle(_ request: DescribeProducersRequest, _ reply: Reply<DescribeProducersResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         // This may wait for a write, or open a closed log.
         let topology = loop.topology
         let disks = request.topics.flatMap { topic in

@@ -1,4 +1,3 @@
-import Authentication
 import Messages
 import Vocabulary
 

@@ -1,6 +1,5 @@
 package import Records
 package import Vocabulary
-import Wire
 
 /// Record batches of one partition as a broker sent them, and which of their records were asked for.
 package struct FetchedChunk: Sendable {

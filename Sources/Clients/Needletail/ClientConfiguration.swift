@@ -1,5 +1,4 @@
 import Authentication
-import Client
 public import Logging
 import TLS
 

@@ -1,4 +1,3 @@
-import Metadata
 import Vocabulary
 
 /// Which names of a request stand there once.

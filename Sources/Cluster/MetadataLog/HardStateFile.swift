@@ -1,5 +1,4 @@
 import Consensus
-import Ports
 import Vocabulary
 
 /// `quorum-state`: what a voter must not forget, as lines of text with a checksum in the last. It stands there twice, a page apart:

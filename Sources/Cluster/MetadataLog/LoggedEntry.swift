@@ -1,5 +1,4 @@
 import CommitLog
-import Consensus
 import Records
 package import Vocabulary
 

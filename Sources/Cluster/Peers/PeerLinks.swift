@@ -1,4 +1,3 @@
-import Authentication
 package import BrokerRuntime
 package import Consensus
 package import Metadata

@@ -1,5 +1,3 @@
-import Host
-
 /// The size limits of a request, and the API's responses to a request that exceeds one.
 package enum HTTPRequestLimits {
     static let headBytesMax: Int = 16 << 10

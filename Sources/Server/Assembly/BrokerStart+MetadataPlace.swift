@@ -1,6 +1,5 @@
 import BrokerRuntime
 import CommitLog
-import Metadata
 import Ports
 import Vocabulary
 

@@ -5,7 +5,6 @@ import Journal
 import Metadata
 import Partitions
 package import Ports
-import Quorum
 import Replicas
 import Requests
 package import Vocabulary

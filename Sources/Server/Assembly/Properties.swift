@@ -1,20 +1,12 @@
 import BrokerCore
 package import Configuration
-import Groups
 package import Metadata
-import RemoteLog
-import SchemaConfiguration
-import SecurityAPIs
-import Shares
-import Telemetry
-import Transactions
-import Znodes
 
 extension ConfigCatalogues {
     /// The properties of the core and of every feature.
     package static let all: ConfigCatalogues = ConfigCatalogues(Features.types)
 
-    init(_ types: [any Feature.Type]) {
+    convenience init(_ types: [any Feature.Type]) {
         self.init(features: types.map { $0.properties }, rules: types.compactMap { $0.configRules })
     }
 }

@@ -4,7 +4,6 @@ import Configuration
 import Glibc
 import Host
 import Metadata
-import Ports
 import Vocabulary
 
 extension BrokerSettings {

@@ -1,6 +1,5 @@
 import CLinux
 import Glibc
-import Host
 import Platform
 
 /// SIGTERM and SIGINT: the first asks for a graceful stop, the second ends the process at once.

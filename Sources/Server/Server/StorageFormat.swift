@@ -3,7 +3,6 @@ import CommitLog
 import Glibc
 package import Metadata
 package import MetadataLog
-import Ports
 import Vocabulary
 
 /// `needletail format`: makes empty log directories those of a broker, and brokers the first voters of a cluster.

@@ -4,7 +4,6 @@ import CVersion
 import ClientRuntime
 package import HTTPServing
 import JSONValues
-import Platform
 import SchemaClient
 package import Server
 import Vocabulary

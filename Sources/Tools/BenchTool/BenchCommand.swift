@@ -1,7 +1,6 @@
 package import ArgumentParser
 import BenchLoad
 import Client
-import ClientRuntime
 import CommandSupport
 
 /// `needletail bench`: load for any Kafka-compatible broker, and what it cost.

@@ -1,5 +1,4 @@
 import BenchLoad
-import ClientRuntime
 import CommandSupport
 import JSONValues
 

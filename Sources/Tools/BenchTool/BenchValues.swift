@@ -1,6 +1,5 @@
 import ArgumentParser
 import BenchLoad
-import ClientRuntime
 import CommandSupport
 
 /// `5000` or `5k` records a second, or `100MB` a second.

@@ -1,5 +1,3 @@
-import CommandSupport
-
 /// How busy the load generator's only thread was. If it is never idle, it is not waiting for the broker.
 struct ClientUtilization {
     private static let bottleneckFraction: Double = 0.9

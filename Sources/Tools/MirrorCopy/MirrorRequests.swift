@@ -1,6 +1,5 @@
 package import Client
 package import Messages
-import Records
 package import Vocabulary
 
 /// The requests that copy records.

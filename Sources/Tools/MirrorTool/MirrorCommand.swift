@@ -3,7 +3,6 @@ package import ArgumentParser
 import Client
 import ClientRuntime
 import CommandSupport
-import Server
 import Vocabulary
 
 package struct MirrorCommand: ParsableCommand {

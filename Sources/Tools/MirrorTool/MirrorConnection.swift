@@ -1,7 +1,5 @@
 import Admin
 import Client
-import CommandSupport
-import Messages
 import MirrorCopy
 import Vocabulary
 import Wire

@@ -2,8 +2,8 @@ import ArgumentParser
 import Client
 import ClientRuntime
 import CommandSupport
+import ConfigSources
 import Coordinators
-import Server
 import TLS
 
 /// The source cluster. It never gets the target's credentials, so profiles and the environment do not apply.

@@ -1,4 +1,3 @@
-import CommandSupport
 import Vocabulary
 
 /// A task in a worker's pool.

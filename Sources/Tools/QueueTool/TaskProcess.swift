@@ -1,5 +1,4 @@
 import CLinux
-import ClientRuntime
 import CommandSupport
 import Glibc
 

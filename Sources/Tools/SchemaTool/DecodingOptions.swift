@@ -1,5 +1,4 @@
 import ArgumentParser
-import Client
 package import ClientRuntime
 package import CommandSupport
 import Records

@@ -1,6 +1,5 @@
 import ArgumentParser
 import BenchTool
-import CommandSupport
 import MirrorTool
 import QueueTool
 import SchemaTool

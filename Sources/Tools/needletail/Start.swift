@@ -1,6 +1,5 @@
 import ArgumentParser
 import ClientRuntime
-import CommandSupport
 import Glibc
 import Logging
 import Server

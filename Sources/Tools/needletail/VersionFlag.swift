@@ -1,5 +1,4 @@
 import ArgumentParser
-import CommandSupport
 
 /// Recognizes `--version` after any command that has no option of that name.
 ///

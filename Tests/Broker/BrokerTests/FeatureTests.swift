@@ -1,4 +1,13 @@
+import Metadata
+import Replicas
+import Requests
 import Testing
+
+@testable import BrokerCore
+@testable import BrokerRuntime
+@testable import Configuration
+@testable import Partitions
+@testable import Vocabulary
 
 /// On a timer of the control loop, sends a message that a data loop counts.
 private struct PulseFeature: Feature {

@@ -4,6 +4,7 @@ import Vocabulary
 import Wire
 
 @testable import Assembly
+@testable import BrokerCore
 @testable import BrokerRuntime
 @testable import Partitions
 @testable import Requests

@@ -1,4 +1,3 @@
-import Coordinators
 package import Partitions
 import Synchronization
 package import Vocabulary

@@ -4,7 +4,6 @@ import Configuration
 import CoreProperties
 import Metadata
 package import Partitions
-import Ports
 package import Replicas
 import Vocabulary
 

@@ -1,6 +1,5 @@
 import BrokerRuntime
 import CommitLog
-import Metadata
 import Partitions
 import Ports
 import Vocabulary

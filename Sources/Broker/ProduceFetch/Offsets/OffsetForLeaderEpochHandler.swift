@@ -10,16 +10,16 @@ import Vocabulary
 /// OffsetForLeaderEpoch (23): where a leader epoch ends, so that a consumer can detect truncation. Source:
 /// KIP-101, KIP-279, KIP-320.
 struct OffsetForLeaderEpochHandler: APIHandler {
+    typealias Request = OffsetForLeaderEpochRequest
+
     private static let remoteWaitMs: Int64 = 5000
 
     let loop: LoopEnvironment
 
     /// `route` checks each topic.
-    static func accesses(of request: OffsetForLeaderEpochRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: OffsetForLeaderEpochRequest, with router: Router) -> Route<
-        OffsetForLeaderEpochRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(request, topics: \.topics, \.partitions, results: \.topics, \.partitions, .toLeader(waitMs: 0))
         {
             router.denial(of: Access(.describe, topic: $0.topic), unless: .clusterAction)
@@ -28,13 +28,11 @@ struct OffsetForLeaderEpochHandler: APIHandler {
         }
     }
 
-    static func errorResponse(
-        to request: OffsetForLeaderEpochRequest, _ error: ErrorCode, version: Int16
-    ) -> OffsetForLeaderEpochResponse {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(to: request) { _, _ throws(ErrorCode) in throw error }
     }
 
-    func handle(_ request: OffsetForLeaderEpochRequest, _ reply: Reply<OffsetForLeaderEpochResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let topology = loop.topology
         let response = Self.response(to: request) { name, wanted throws(ErrorCode) in
             guard let partition = topology.topic(named: name)?.partition(wanted.partition) else {

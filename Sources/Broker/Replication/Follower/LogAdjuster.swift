@@ -2,7 +2,6 @@ import BrokerRuntime
 import CommitLog
 import Metadata
 import Partitions
-import Ports
 import Requests
 import Vocabulary
 

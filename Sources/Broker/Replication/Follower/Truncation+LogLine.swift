@@ -1,5 +1,4 @@
 import BrokerRuntime
-import CommitLog
 import Partitions
 import Vocabulary
 

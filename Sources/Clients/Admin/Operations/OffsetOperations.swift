@@ -1,7 +1,6 @@
 package import Client
 package import Messages
 package import Vocabulary
-import Wire
 
 /// A position in each partition.
 package enum LogPosition: Sendable {

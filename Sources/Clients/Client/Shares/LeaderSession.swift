@@ -1,6 +1,5 @@
 import Messages
 import Vocabulary
-import Wire
 
 /// A member's share session with one broker. It builds the requests, and has at most one in flight.
 struct LeaderSession: Sendable {

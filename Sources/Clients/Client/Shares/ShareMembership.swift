@@ -1,6 +1,5 @@
 import Messages
 import Vocabulary
-import Wire
 
 /// A member's side of ShareGroupHeartbeat: finds the coordinator, joins, and follows the assignment (KIP-932).
 struct ShareMembership: Sendable {

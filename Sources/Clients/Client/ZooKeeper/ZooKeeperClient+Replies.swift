@@ -1,5 +1,4 @@
 import Vocabulary
-import Wire
 import ZooKeeper
 
 /// What arrives on a connection that has a session: events, and replies in the order of their requests.

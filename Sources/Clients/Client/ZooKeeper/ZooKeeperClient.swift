@@ -1,7 +1,6 @@
 import Authentication
 package import Cryptography
 package import Vocabulary
-import Wire
 package import ZooKeeper
 
 /// One session with a ZooKeeper service, over one connection at a time.

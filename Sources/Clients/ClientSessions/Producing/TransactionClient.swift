@@ -2,7 +2,6 @@ import Admin
 import Client
 import Messages
 import Vocabulary
-import Wire
 
 /// A consumer's positions, which a transaction commits with its records.
 package struct ConsumedOffsets: Sendable {

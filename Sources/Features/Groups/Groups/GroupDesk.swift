@@ -3,7 +3,6 @@ import HashTreeCollections
 import Messages
 import Metadata
 package import Vocabulary
-import Wire
 
 /// What waits for a time.
 enum GroupTimer: Hashable {

@@ -1,6 +1,5 @@
 import HashTreeCollections
 package import Messages
-import Metadata
 import Vocabulary
 
 /// What operators ask.

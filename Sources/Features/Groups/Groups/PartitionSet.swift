@@ -1,4 +1,3 @@
-import Messages
 import Vocabulary
 
 /// Partitions of any topics.

@@ -81,5 +81,7 @@ package struct SchemasFeature: Feature {
 }
 
 extension BrokerConfig {
-    var servesSchemas: Bool { !isControllerOnly && !self[SchemaProperties.registryListener].isEmpty }
+    var servesSchemas: Bool {
+        !isControllerOnly && !ConfigDefinition.trimmed(self[SchemaProperties.registryListener]).isEmpty
+    }
 }

@@ -6,25 +6,21 @@ import Vocabulary
 
 /// AlterClientQuotas (49). The changes of one entity succeed or fail together. Source: KIP-546, KIP-612.
 struct AlterClientQuotasHandler: AnyBrokerHandler, AuditedHandler {
+    typealias Request = AlterClientQuotasRequest
+
     private typealias Entry = AlterClientQuotasRequest.EntryData
 
     let changes: SecurityChanges
 
-    static func accesses(of request: AlterClientQuotasRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.alterConfigs, .cluster)]
     }
 
-    static func errorResponse(
-        to request: AlterClientQuotasRequest, _ error: ErrorCode, version: Int16
-    )
-        -> AlterClientQuotasResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(to: request, request.entries.map { _ in MetadataError(error) })
     }
 
-    static func changes(
-        _ request: AlterClientQuotasRequest, _ response: AlterClientQuotasResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         if request.validateOnly { return [] }
         return zip(request.entries, response.entries).map { entry, result in
             let entity = entry.entity.map { "\($0.entityType)=\($0.entityName ?? "<default>")" }
@@ -36,7 +32,7 @@ struct AlterClientQuotasHandler: AnyBrokerHandler, AuditedHandler {
         }
     }
 
-    func handle(_ request: AlterClientQuotasRequest, _ reply: Reply<AlterClientQuotasResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         var items = request.entries.map { entry in
             Result { () throws(MetadataError) in try Self.change(entry) }
         }

@@ -7,21 +7,19 @@ import Vocabulary
 
 /// DescribeClientQuotas (48). Source: KIP-546, KIP-612.
 struct DescribeClientQuotasHandler: AnyBrokerHandler {
+    typealias Request = DescribeClientQuotasRequest
+
     let loop: ControlEnvironment
 
-    static func accesses(of request: DescribeClientQuotasRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.describeConfigs, .cluster)]
     }
 
-    static func errorResponse(
-        to request: DescribeClientQuotasRequest, _ error: ErrorCode, version: Int16
-    )
-        -> DescribeClientQuotasResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(MetadataError(error))
     }
 
-    func handle(_ request: DescribeClientQuotasRequest, _ reply: Reply<DescribeClientQuotasResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         do throws(MetadataError) {
             try loop.image.require(.security)
             let filter = try QuotaFilter(request)

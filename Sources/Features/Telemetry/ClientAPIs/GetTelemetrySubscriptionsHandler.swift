@@ -7,16 +7,14 @@ import Vocabulary
 
 /// GetTelemetrySubscriptions (71): tells a client which metrics to push, and how often. Source: KIP-714.
 struct GetTelemetrySubscriptionsHandler: AnyBrokerHandler {
+    typealias Request = GetTelemetrySubscriptionsRequest
+
     let loop: LoopEnvironment
     let sessions: TelemetrySessions
 
-    static func accesses(of request: GetTelemetrySubscriptionsRequest, version: Int16) -> [Access] {
-        []
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    func handle(
-        _ request: GetTelemetrySubscriptionsRequest, _ reply: Reply<GetTelemetrySubscriptionsResponse>
-    ) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let id = request.clientInstanceId == .zero ? UUID128(using: &loop.random) : request.clientInstanceId
         guard let (session, _) = sessions.session(of: id, reply.context) else {
             return reply.fail(.invalidRequest)

@@ -1,5 +1,4 @@
 import Metadata
-import Ports
 package import Vocabulary
 
 /// Reads a manifest's objects in offset order, which verifies their checksums, and continues after those that fail.

@@ -2,7 +2,6 @@ import BrokerRuntime
 import CommitLog
 import Metadata
 package import Partitions
-import Ports
 import RemoteLog
 import RemoteReads
 package import Replicas

@@ -1,6 +1,5 @@
 import BrokerRuntime
 import Configuration
-import Metadata
 import RemoteLog
 package import RemoteReads
 package import Replicas

@@ -3,7 +3,6 @@ package import CommitLog
 import LogMaintenance
 import Metadata
 package import Partitions
-import Ports
 import RemoteLog
 import RemoteReads
 package import Replicas

@@ -1,4 +1,3 @@
-import BrokerRuntime
 import CommitLog
 import GroupAPIs
 import Partitions

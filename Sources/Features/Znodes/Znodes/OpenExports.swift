@@ -1,7 +1,6 @@
 import BrokerRuntime
 import Coordination
 import MetadataLog
-import Quorum
 
 /// The exports in progress on this broker, by connection.
 struct OpenExports {

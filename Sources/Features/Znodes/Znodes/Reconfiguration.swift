@@ -1,6 +1,5 @@
 import Coordination
 import Peers
-import Quorum
 import Vocabulary
 import ZooKeeper
 

@@ -4,7 +4,6 @@ import Consensus
 import Coordination
 import HashTreeCollections
 import MetadataLog
-import Ports
 import Quorum
 import Vocabulary
 

@@ -1,6 +1,4 @@
-import BrokerRuntime
 import Configuration
-import Consensus
 import Coordination
 import HashTreeCollections
 import Metadata

@@ -1,6 +1,5 @@
 import BrokerRuntime
 import Configuration
-import Consensus
 import Coordination
 import Cryptography
 import HashTreeCollections

@@ -2,7 +2,6 @@ import Authentication
 import BrokerRuntime
 import Coordination
 import Peers
-import Quorum
 import Vocabulary
 import ZooKeeper
 

@@ -1,4 +1,3 @@
-import Authentication
 import HTTPClients
 import JSONValues
 import Platform

@@ -1,7 +1,6 @@
 import Cryptography
 import Glibc
 import HTTPClients
-import Ports
 import Synchronization
 
 /// Unfinished uploads. They are all in the store's root, so finding those of a crashed process is cheap.

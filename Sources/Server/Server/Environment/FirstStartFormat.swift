@@ -1,6 +1,5 @@
 import BrokerRuntime
 import CommitLog
-import Host
 import MetadataLog
 import Vocabulary
 

@@ -1,6 +1,5 @@
 import Assembly
 import Configuration
-import Metadata
 
 /// Maps the names of `KAFKA_*` variables to property names, and recognizes the variables that are not properties.
 enum VariableNames {

@@ -1,6 +1,5 @@
 import CLinux
 import Glibc
-import Host
 import Platform
 import Vocabulary
 

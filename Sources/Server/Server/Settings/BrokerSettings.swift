@@ -11,7 +11,6 @@ import ObjectStores
 import Partitions
 import Platform
 import SchemaConfiguration
-import TLS
 import Vocabulary
 import Znodes
 

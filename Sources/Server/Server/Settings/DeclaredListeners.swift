@@ -1,7 +1,6 @@
 import Authentication
 import Configuration
 import CoreProperties
-import Metadata
 
 /// The listeners and their protocols as the properties declare them, before anything is validated.
 struct DeclaredListeners {

@@ -3,7 +3,6 @@ import Configuration
 import CoreProperties
 import Groups
 import Host
-import Metadata
 import RemoteLog
 
 /// Lowers the defaults of the large memory limits on a host or in a container that is too small for them.

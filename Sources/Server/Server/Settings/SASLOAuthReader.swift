@@ -4,7 +4,6 @@ import Metadata
 import Platform
 import Principals
 import SecurityAPIs
-import TLS
 import Vocabulary
 
 /// Reads the OAUTHBEARER settings of one listener. Listeners with equal settings share a key set or a token.

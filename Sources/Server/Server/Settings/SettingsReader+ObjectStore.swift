@@ -1,7 +1,6 @@
 import BrokerRuntime
 import Configuration
 import CoreProperties
-import Metadata
 import ObjectStores
 import Ports
 import RemoteLog

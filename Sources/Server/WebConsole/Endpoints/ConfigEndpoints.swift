@@ -1,5 +1,4 @@
 import Admin
-import ClientRuntime
 import Configuration
 import JSONValues
 import Messages

@@ -1,4 +1,3 @@
-import ClientRuntime
 import JSONValues
 import Messages
 import Telemetry

@@ -1,11 +1,8 @@
 import Admin
 import BrokerRuntime
 import Client
-import ClientRuntime
 import HTTPServing
 import JSONValues
-import Messages
-import Server
 import Vocabulary
 
 struct GroupChanges {

@@ -1,5 +1,4 @@
 import Admin
-import ClientRuntime
 import JSONValues
 import Messages
 import Vocabulary

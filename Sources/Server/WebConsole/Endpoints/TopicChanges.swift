@@ -1,10 +1,8 @@
 import Admin
-import ClientRuntime
 import HTTPServing
 import JSONValues
 import Messages
 import Metadata
-import Server
 import Vocabulary
 
 struct TopicChanges {

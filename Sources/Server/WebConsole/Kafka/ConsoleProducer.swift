@@ -3,7 +3,6 @@ import Glibc
 import Messages
 import Platform
 import Vocabulary
-import Wire
 
 /// Drives the client's `Producer` over this broker's request pipeline, which forwards to the leaders.
 final class ConsoleProducer {

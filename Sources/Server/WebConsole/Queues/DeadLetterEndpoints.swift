@@ -1,7 +1,6 @@
 import Admin
 import BrokerRuntime
 import Client
-import ClientRuntime
 import Configuration
 import HTTPServing
 import JSONValues

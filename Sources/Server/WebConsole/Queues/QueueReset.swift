@@ -1,6 +1,5 @@
 import Admin
 import BrokerRuntime
-import ClientRuntime
 import JSONValues
 import Messages
 import Metadata

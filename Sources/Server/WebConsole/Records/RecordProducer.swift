@@ -1,6 +1,5 @@
 import Client
 import ClientRuntime
-import Cryptography
 import Glibc
 import HTTPServing
 import JSONValues

@@ -1,5 +1,4 @@
 import BrokerRuntime
-import ClientRuntime
 import Configuration
 import CoreProperties
 import HTTPServing

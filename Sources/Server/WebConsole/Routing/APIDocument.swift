@@ -1,5 +1,4 @@
 import CAssets
-import ClientRuntime
 import HTTPClients
 import JSONValues
 import Vocabulary

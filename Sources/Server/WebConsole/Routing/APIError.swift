@@ -1,8 +1,6 @@
 import Client
-import ClientRuntime
 import HTTPServing
 import JSONValues
-import Server
 import Vocabulary
 
 /// A failed API request, with its HTTP status.

@@ -1,7 +1,6 @@
 import CAssets
 import Cryptography
 import HTTPServing
-import Server
 import Vocabulary
 
 /// Serves the console's embedded files.

@@ -1,6 +1,5 @@
 import JSONValues
 import SchemaClient
-import SchemaModel
 import Schemas
 
 /// Encodes the keys or the values of a produce request with its `keySchema` or `valueSchema`, if it has one.

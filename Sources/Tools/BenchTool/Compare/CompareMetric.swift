@@ -1,6 +1,4 @@
 import BenchLoad
-import ClientRuntime
-import CommandSupport
 
 /// A figure that `bench compare` takes from the JSON result of each run.
 struct CompareMetric {

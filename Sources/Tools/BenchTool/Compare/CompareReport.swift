@@ -1,6 +1,4 @@
-import Admin
 import BenchLoad
-import ClientRuntime
 import CommandSupport
 import JSONValues
 

@@ -1,6 +1,3 @@
-import Authentication
-import ClientRuntime
-import CommandSupport
 import JSONValues
 
 /// The result of one side in one round.

@@ -1,4 +1,3 @@
-import Admin
 import BenchLoad
 import ClientRuntime
 import CommandSupport

@@ -1,4 +1,5 @@
 import ClientRuntime
+import ClientSockets
 import CommandSupport
 import Glibc
 

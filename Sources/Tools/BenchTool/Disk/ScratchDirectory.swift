@@ -2,7 +2,6 @@ import Admin
 import BenchLoad
 import CLinux
 import ClientRuntime
-import CommandSupport
 import Glibc
 
 /// Creates files that have no name: a broker that lists the directory never sees them, and the kernel frees

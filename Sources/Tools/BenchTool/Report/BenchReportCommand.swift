@@ -1,7 +1,6 @@
 import ArgumentParser
 import ClientRuntime
 import CommandSupport
-import JSONValues
 import Vocabulary
 
 struct BenchReportCommand: ParsableCommand {

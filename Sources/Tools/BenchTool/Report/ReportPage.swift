@@ -1,6 +1,5 @@
 import CAssets
 import CVersion
-import ClientRuntime
 import CommandSupport
 import Cryptography
 import JSONValues

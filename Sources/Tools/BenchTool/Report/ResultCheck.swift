@@ -1,4 +1,3 @@
-import Authentication
 import CommandSupport
 import JSONValues
 import Vocabulary

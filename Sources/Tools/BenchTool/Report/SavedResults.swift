@@ -1,4 +1,3 @@
-import Authentication
 import CJansson
 import ClientRuntime
 import CommandSupport

@@ -1,7 +1,6 @@
 package import Admin
 import ArgumentParser
 package import Client
-import ClientRuntime
 import Messages
 package import Vocabulary
 

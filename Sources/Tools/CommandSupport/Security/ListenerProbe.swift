@@ -1,6 +1,6 @@
 import Authentication
 package import Client
-import ClientRuntime
+import ClientSockets
 import Messages
 import TLS
 import Vocabulary

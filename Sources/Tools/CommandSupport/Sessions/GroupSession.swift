@@ -1,9 +1,7 @@
 package import Admin
 import Client
 import Glibc
-import Messages
 package import Vocabulary
-import Wire
 
 /// What went wrong with a group, and what can be done about it where that is not plain.
 package func groupProblem(_ name: String, _ code: ErrorCode, _ message: String?) -> String {

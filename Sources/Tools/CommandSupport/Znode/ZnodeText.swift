@@ -1,5 +1,4 @@
 package import ArgumentParser
-import ClientRuntime
 package import JSONValues
 import Vocabulary
 package import ZooKeeper

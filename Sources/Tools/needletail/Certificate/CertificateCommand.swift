@@ -1,5 +1,4 @@
 import ArgumentParser
-import Authentication
 import ClientRuntime
 import CommandSupport
 import Glibc

@@ -4,7 +4,6 @@ import BackupAdmin
 import Client
 import ClientRuntime
 import CommandSupport
-import Messages
 import Vocabulary
 
 /// The options that choose a restore point.

@@ -1,7 +1,6 @@
 import Admin
 import ArgumentParser
 import Client
-import ClientRuntime
 import CommandSupport
 import Messages
 import PlacementAdmin

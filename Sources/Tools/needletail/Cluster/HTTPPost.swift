@@ -1,6 +1,5 @@
 import ArgumentParser
 import Client
-import ClientRuntime
 import CommandSupport
 import HTTPClients
 import TLS

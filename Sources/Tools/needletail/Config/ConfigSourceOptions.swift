@@ -1,5 +1,4 @@
 import ArgumentParser
-import CommandSupport
 import Server
 
 /// Where a broker's configuration comes from.

@@ -1,6 +1,5 @@
 import ArgumentParser
 import Assembly
-import ClientRuntime
 import Configuration
 import JSONValues
 import Metadata

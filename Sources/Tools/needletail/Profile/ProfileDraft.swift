@@ -1,7 +1,7 @@
 import ClientRuntime
 import CommandSupport
+import ConfigSources
 import Glibc
-import Server
 import Vocabulary
 
 /// The properties of a new profile, and their text as a client properties file.

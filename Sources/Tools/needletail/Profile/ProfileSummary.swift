@@ -1,5 +1,4 @@
 import Authentication
-import ClientRuntime
 import CommandSupport
 import JSONValues
 import Server

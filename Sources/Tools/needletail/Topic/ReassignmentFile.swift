@@ -1,5 +1,3 @@
-import Authentication
-import ClientRuntime
 import CommandSupport
 import JSONValues
 import Vocabulary

@@ -1,6 +1,5 @@
 import Admin
 import Client
-import ClientRuntime
 import CommandSupport
 import JSONValues
 import Messages

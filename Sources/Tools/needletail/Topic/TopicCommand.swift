@@ -1,6 +1,4 @@
 import ArgumentParser
-import Client
-import CommandSupport
 import Vocabulary
 
 /// `needletail topic`: what topics there are, and changing that.

@@ -1,5 +1,4 @@
 import ArgumentParser
-import CommandSupport
 
 /// `needletail znode`: look at and change the nodes of a ZooKeeper-compatible service, ours or another.
 struct ZnodeCommand: ParsableCommand {

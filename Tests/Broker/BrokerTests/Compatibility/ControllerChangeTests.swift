@@ -1,3 +1,4 @@
+import BrokerCore
 import Messages
 import Metadata
 import Records

@@ -1,3 +1,4 @@
+import BrokerCore
 import HashTreeCollections
 import Messages
 import Metadata

@@ -7,30 +7,26 @@ import Vocabulary
 
 /// ConsumerGroupDescribe (69): groups of the consumer protocol (KIP-848).
 struct ConsumerGroupDescribeHandler: APIHandler {
+    typealias Request = ConsumerGroupDescribeRequest
+
     private typealias Described = ConsumerGroupDescribeResponse.DescribedGroup
 
     let groups: GroupCoordinator
 
     /// `route` checks each group.
-    static func accesses(of request: ConsumerGroupDescribeRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: ConsumerGroupDescribeRequest, with router: Router) -> Route<
-        ConsumerGroupDescribeRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
     }
 
-    static func errorResponse(
-        to request: ConsumerGroupDescribeRequest, _ error: ErrorCode, version: Int16
-    ) -> ConsumerGroupDescribeResponse {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = ConsumerGroupDescribeResponse()
         response.groups = request.groupIds.uniqued { $0 }.map { Described(of: $0, error) }
         return response
     }
 
-    func handle(
-        _ request: ConsumerGroupDescribeRequest, _ reply: Reply<ConsumerGroupDescribeResponse>
-    ) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard groups.supportsConsumerProtocol else { return reply.fail(.unsupportedVersion) }
         let found = Described.collect(
             request.groupIds, from: groups, for: reply.context,

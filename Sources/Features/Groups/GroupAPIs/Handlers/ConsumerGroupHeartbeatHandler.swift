@@ -8,22 +8,20 @@ import Vocabulary
 
 /// ConsumerGroupHeartbeat (68): joins, keeps and leaves a group of the consumer protocol (KIP-848).
 struct ConsumerGroupHeartbeatHandler: APIHandler {
+    typealias Request = ConsumerGroupHeartbeatRequest
+
     let groups: GroupCoordinator
 
-    static func accesses(of request: ConsumerGroupHeartbeatRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
             + (request.subscribedTopicNames ?? []).map { Access(.describe, topic: $0) }
     }
 
-    static func route(_ request: ConsumerGroupHeartbeatRequest, with router: Router) -> Route<
-        ConsumerGroupHeartbeatRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    static func errorResponse(
-        to request: ConsumerGroupHeartbeatRequest, _ error: ErrorCode, version: Int16
-    ) -> ConsumerGroupHeartbeatResponse {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = ConsumerGroupHeartbeatResponse()
         response.errorCode = error.rawValue
         if error == .invalidGroupId {
@@ -34,9 +32,7 @@ struct ConsumerGroupHeartbeatHandler: APIHandler {
         return response
     }
 
-    func handle(
-        _ request: ConsumerGroupHeartbeatRequest, _ reply: Reply<ConsumerGroupHeartbeatResponse>
-    ) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard groups.supportsConsumerProtocol else { return reply.fail(.unsupportedVersion) }
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         let viewer = groups.topicViewer(for: reply.context)

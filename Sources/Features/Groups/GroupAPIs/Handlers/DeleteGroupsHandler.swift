@@ -12,6 +12,8 @@ package protocol ShareGroupDeleter: AnyObject {
 
 /// DeleteGroups (42). Source: KIP-229.
 final class DeleteGroupsHandler: APIHandler {
+    typealias Request = DeleteGroupsRequest
+
     private let groups: GroupCoordinator
     private let shares: any ShareGroupDeleter
 
@@ -21,11 +23,9 @@ final class DeleteGroupsHandler: APIHandler {
     }
 
     /// `route` checks each group.
-    static func accesses(of request: DeleteGroupsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: DeleteGroupsRequest, with router: Router) -> Route<
-        DeleteGroupsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         var request = request
         request.groupsNames = request.groupsNames.uniqued { $0 }
         return Route(request, items: \.groupsNames, results: \.results, .toCoordinator) {
@@ -33,15 +33,13 @@ final class DeleteGroupsHandler: APIHandler {
         }
     }
 
-    static func errorResponse(to request: DeleteGroupsRequest, _ error: ErrorCode, version: Int16)
-        -> DeleteGroupsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = DeleteGroupsResponse()
         response.results = request.groupsNames.uniqued { $0 }.map { result(of: $0, error) }
         return response
     }
 
-    func handle(_ request: DeleteGroupsRequest, _ reply: Reply<DeleteGroupsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         var dependencies: [ShardState] = []
         var shareGroups: Set<ExactText> = []
         var response = DeleteGroupsResponse()
@@ -80,9 +78,7 @@ final class DeleteGroupsHandler: APIHandler {
 }
 
 extension DeleteGroupsHandler: AuditedHandler {
-    static func changes(
-        _ request: DeleteGroupsRequest, _ response: DeleteGroupsResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         response.results.map {
             AdminChange(Access(.delete, group: $0.groupId), "delete group", error: $0.errorCode)
         }

@@ -7,28 +7,26 @@ import Vocabulary
 
 /// DescribeGroups (15): groups of the classic protocol.
 struct DescribeGroupsHandler: APIHandler {
+    typealias Request = DescribeGroupsRequest
+
     private typealias Described = DescribeGroupsResponse.DescribedGroup
 
     let groups: GroupCoordinator
 
     /// `route` checks each group.
-    static func accesses(of request: DescribeGroupsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: DescribeGroupsRequest, with router: Router) -> Route<
-        DescribeGroupsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Described.route(request, ids: \.groups, groups: \.groups, with: router)
     }
 
-    static func errorResponse(to request: DescribeGroupsRequest, _ error: ErrorCode, version: Int16)
-        -> DescribeGroupsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = DescribeGroupsResponse()
         response.groups = request.groups.uniqued { $0 }.map { Described(of: $0, error) }
         return response
     }
 
-    func handle(_ request: DescribeGroupsRequest, _ reply: Reply<DescribeGroupsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let permissions = groups.permissions(for: reply.context)
         var dependencies: [ShardState] = []
         var budget = DescriptionBudget()

@@ -6,16 +6,16 @@ import Vocabulary
 
 /// OffsetCommit (8). Unlike the other group APIs, it accepts the empty group id.
 struct OffsetCommitHandler: APIHandler {
+    typealias Request = OffsetCommitRequest
+
     let groups: GroupCoordinator
 
     /// `route` checks each topic.
-    static func accesses(of request: OffsetCommitRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
     }
 
-    static func route(_ request: OffsetCommitRequest, with router: Router) -> Route<
-        OffsetCommitRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         let coordinator = router.coordinator(.group, of: request.groupId)
         guard router.hasAuthorizer, !request.topics.isEmpty else {
             return Route(to: coordinator, .toCoordinator)
@@ -28,9 +28,7 @@ struct OffsetCommitHandler: APIHandler {
         }
     }
 
-    static func errorResponse(to request: OffsetCommitRequest, _ error: ErrorCode, version: Int16)
-        -> OffsetCommitResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = OffsetCommitResponse()
         response.topics = request.topics.map { asked in
             var topic = OffsetCommitResponse.OffsetCommitResponseTopic()
@@ -45,7 +43,7 @@ struct OffsetCommitHandler: APIHandler {
         return response
     }
 
-    func handle(_ request: OffsetCommitRequest, _ reply: Reply<OffsetCommitResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         groups.update(request.groupId, request, reply) { $0.commit(request, version: reply.version) }
     }
 }

@@ -6,20 +6,20 @@ import Vocabulary
 
 /// OffsetDelete (47). Source: KIP-496.
 struct OffsetDeleteHandler: APIHandler {
+    typealias Request = OffsetDeleteRequest
+
     let groups: GroupCoordinator
 
     /// `handle` checks each topic.
-    static func accesses(of request: OffsetDeleteRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.delete, group: request.groupId)]
     }
 
-    static func route(_ request: OffsetDeleteRequest, with router: Router) -> Route<
-        OffsetDeleteRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    func handle(_ request: OffsetDeleteRequest, _ reply: Reply<OffsetDeleteResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         let permissions = groups.permissions(for: reply.context)
         var allowed = request
@@ -45,9 +45,7 @@ struct OffsetDeleteHandler: APIHandler {
 }
 
 extension OffsetDeleteHandler: AuditedHandler {
-    static func changes(
-        _ request: OffsetDeleteRequest, _ response: OffsetDeleteResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         let access = Access(.delete, group: request.groupId)
         guard response.errorCode == 0 else {
             return [AdminChange(access, "delete offsets", error: response.errorCode)]

@@ -10,6 +10,8 @@ import Vocabulary
 
 /// TxnOffsetCommit (28): offsets that take effect with a transaction. Source: KIP-98, KIP-447, KIP-890.
 final class TxnOffsetCommitHandler: APIHandler {
+    typealias Request = TxnOffsetCommitRequest
+
     private let groups: GroupCoordinator
     private let verifier: TransactionVerifier
 
@@ -19,13 +21,11 @@ final class TxnOffsetCommitHandler: APIHandler {
     }
 
     /// `route` checks each topic.
-    static func accesses(of request: TxnOffsetCommitRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.write, transactionalID: request.transactionalId), Access(.read, group: request.groupId)]
     }
 
-    static func route(_ request: TxnOffsetCommitRequest, with router: Router) -> Route<
-        TxnOffsetCommitRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         let coordinator = router.coordinator(.group, of: request.groupId)
         guard router.hasAuthorizer, !request.topics.isEmpty else {
             return Route(to: coordinator, .toCoordinator)
@@ -38,9 +38,7 @@ final class TxnOffsetCommitHandler: APIHandler {
         }
     }
 
-    static func errorResponse(to request: TxnOffsetCommitRequest, _ error: ErrorCode, version: Int16)
-        -> TxnOffsetCommitResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = TxnOffsetCommitResponse()
         response.topics = request.topics.map { asked in
             var topic = TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic()
@@ -55,7 +53,7 @@ final class TxnOffsetCommitHandler: APIHandler {
         return response
     }
 
-    func handle(_ request: TxnOffsetCommitRequest, _ reply: Reply<TxnOffsetCommitResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         groups.runtime.withShard(for: request.groupId, writes: true, request, reply) { [unowned self] shard in
             let producer = CoordinatorRecord.Producer(id: request.producerId, epoch: request.producerEpoch)

@@ -1,7 +1,6 @@
 package import Coordinators
 package import Messages
 import Vocabulary
-import Wire
 
 /// Validates the requests for the streams groups of one `GroupShard`.
 package final class StreamsGroups {

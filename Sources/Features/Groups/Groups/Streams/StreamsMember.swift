@@ -1,7 +1,6 @@
 import Coordinators
 import Messages
 import Vocabulary
-import Wire
 
 /// One thread of a Streams application.
 struct StreamsMember: GroupMember {

@@ -8,25 +8,23 @@ import Vocabulary
 
 /// AlterShareGroupOffsets (91): resets the queues of a share group without members. Source: KIP-932.
 struct AlterShareGroupOffsetsHandler: APIHandler {
+    typealias Request = AlterShareGroupOffsetsRequest
+
     private typealias TopicResult = AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic
 
     let loop: LoopEnvironment
     let shares: ShareGroupAdmin
 
     /// `handle` checks each topic.
-    static func accesses(of request: AlterShareGroupOffsetsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
     }
 
-    static func route(_ request: AlterShareGroupOffsetsRequest, with router: Router) -> Route<
-        AlterShareGroupOffsetsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    func handle(
-        _ request: AlterShareGroupOffsetsRequest, _ reply: Reply<AlterShareGroupOffsetsResponse>
-    ) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         let permissions = loop.permissions(for: reply.context)
@@ -83,9 +81,7 @@ struct AlterShareGroupOffsetsHandler: APIHandler {
 }
 
 extension AlterShareGroupOffsetsHandler: AuditedHandler {
-    static func changes(
-        _ request: AlterShareGroupOffsetsRequest, _ response: AlterShareGroupOffsetsResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         let access = Access(.read, group: request.groupId)
         guard response.errorCode == 0 else {
             return [AdminChange(access, "reset share offsets", error: response.errorCode)]

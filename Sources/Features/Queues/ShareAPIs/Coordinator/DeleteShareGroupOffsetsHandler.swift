@@ -8,23 +8,21 @@ import Vocabulary
 
 /// DeleteShareGroupOffsets (92): deletes the queues of a share group without members, by topic. Source: KIP-932.
 struct DeleteShareGroupOffsetsHandler: APIHandler {
+    typealias Request = DeleteShareGroupOffsetsRequest
+
     let loop: LoopEnvironment
     let shares: ShareGroupAdmin
 
     /// `handle` checks each topic.
-    static func accesses(of request: DeleteShareGroupOffsetsRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.delete, group: request.groupId)]
     }
 
-    static func route(_ request: DeleteShareGroupOffsetsRequest, with router: Router) -> Route<
-        DeleteShareGroupOffsetsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    func handle(
-        _ request: DeleteShareGroupOffsetsRequest, _ reply: Reply<DeleteShareGroupOffsetsResponse>
-    ) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         let permissions = loop.permissions(for: reply.context)
@@ -60,9 +58,7 @@ struct DeleteShareGroupOffsetsHandler: APIHandler {
 }
 
 extension DeleteShareGroupOffsetsHandler: AuditedHandler {
-    static func changes(
-        _ request: DeleteShareGroupOffsetsRequest, _ response: DeleteShareGroupOffsetsResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         let access = Access(.delete, group: request.groupId)
         guard response.errorCode == 0 else {
             return [AdminChange(access, "delete share offsets", error: response.errorCode)]

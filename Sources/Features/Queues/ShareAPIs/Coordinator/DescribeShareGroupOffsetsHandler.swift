@@ -8,6 +8,8 @@ import Vocabulary
 
 /// DescribeShareGroupOffsets (90). Source: KIP-932, KIP-1226 (lag). Tagged fields add the counts by state.
 final class DescribeShareGroupOffsetsHandler: APIHandler {
+    typealias Request = DescribeShareGroupOffsetsRequest
+
     private typealias Wanted = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup
     private typealias Group = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup
     private typealias TopicResult = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseTopic
@@ -26,13 +28,9 @@ final class DescribeShareGroupOffsetsHandler: APIHandler {
     }
 
     /// `route` checks each group, and `handle` each topic.
-    static func accesses(of request: DescribeShareGroupOffsetsRequest, version: Int16) -> [Access] {
-        []
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: DescribeShareGroupOffsetsRequest, with router: Router) -> Route<
-        DescribeShareGroupOffsetsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         if request.groups.count > groupsMax { return Route(rejecting: .invalidRequest) }
         return Route(request, items: \.groups, results: \.groups, .toCoordinator) {
             router.denial(of: Access(.describe, group: $0.groupId))
@@ -40,11 +38,7 @@ final class DescribeShareGroupOffsetsHandler: APIHandler {
         }
     }
 
-    static func errorResponse(
-        to request: DescribeShareGroupOffsetsRequest, _ error: ErrorCode, version: Int16
-    )
-        -> DescribeShareGroupOffsetsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = DescribeShareGroupOffsetsResponse()
         response.groups = request.groups.map {
             var group = Group()
@@ -54,9 +48,7 @@ final class DescribeShareGroupOffsetsHandler: APIHandler {
         return response
     }
 
-    func handle(
-        _ request: DescribeShareGroupOffsetsRequest, _ reply: Reply<DescribeShareGroupOffsetsResponse>
-    ) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
         var response = Self.errorResponse(to: request, .none, version: reply.version)
         var pendingCount = request.groups.count

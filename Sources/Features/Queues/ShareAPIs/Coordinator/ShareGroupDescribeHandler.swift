@@ -8,31 +8,27 @@ import Vocabulary
 
 /// ShareGroupDescribe (77). Source: KIP-932.
 struct ShareGroupDescribeHandler: APIHandler {
+    typealias Request = ShareGroupDescribeRequest
+
     private typealias Described = ShareGroupDescribeResponse.DescribedGroup
 
     let groups: GroupCoordinator
     let shares: ShareGroupAdmin
 
     /// `route` checks each group.
-    static func accesses(of request: ShareGroupDescribeRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: ShareGroupDescribeRequest, with router: Router) -> Route<
-        ShareGroupDescribeRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
     }
 
-    static func errorResponse(
-        to request: ShareGroupDescribeRequest, _ error: ErrorCode, version: Int16
-    )
-        -> ShareGroupDescribeResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = ShareGroupDescribeResponse()
         response.groups = request.groupIds.uniqued { $0 }.map { Described(of: $0, error) }
         return response
     }
 
-    func handle(_ request: ShareGroupDescribeRequest, _ reply: Reply<ShareGroupDescribeResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
         let found = Described.collect(
             request.groupIds, from: groups, for: reply.context,

@@ -9,6 +9,8 @@ import Vocabulary
 
 /// ShareGroupHeartbeat (76): joins, keeps and leaves a share group (KIP-932).
 final class ShareGroupHeartbeatHandler: APIHandler {
+    typealias Request = ShareGroupHeartbeatRequest
+
     private let groups: GroupCoordinator
     private let shares: ShareGroupAdmin
 
@@ -17,22 +19,16 @@ final class ShareGroupHeartbeatHandler: APIHandler {
         self.shares = shares
     }
 
-    static func accesses(of request: ShareGroupHeartbeatRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
             + (request.subscribedTopicNames ?? []).map { Access(.describe, topic: $0) }
     }
 
-    static func route(_ request: ShareGroupHeartbeatRequest, with router: Router) -> Route<
-        ShareGroupHeartbeatRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
-    static func errorResponse(
-        to request: ShareGroupHeartbeatRequest, _ error: ErrorCode, version: Int16
-    )
-        -> ShareGroupHeartbeatResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = ShareGroupHeartbeatResponse()
         response.errorCode = error.rawValue
         if error == .invalidGroupId {
@@ -46,7 +42,7 @@ final class ShareGroupHeartbeatHandler: APIHandler {
         return response
     }
 
-    func handle(_ request: ShareGroupHeartbeatRequest, _ reply: Reply<ShareGroupHeartbeatResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
         let group = request.groupId
         if group.isEmpty { return reply.fail(.invalidGroupId) }

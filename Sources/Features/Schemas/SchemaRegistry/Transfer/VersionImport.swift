@@ -1,7 +1,6 @@
 import HashTreeCollections
 import JSONValues
 import SchemaModel
-import Schemas
 import Vocabulary
 
 /// Adds a version from `RegistryExport` with its id. Unlike import mode, it changes no setting that an interrupted

@@ -7,23 +7,23 @@ import Vocabulary
 
 /// RestoreCluster (9005): fills an empty cluster from a restore point, takes over the original's objects, or resets a lost bucket.
 struct RestoreClusterHandler: APIHandler {
+    typealias Request = RestoreClusterRequest
+
     let loop: ControlEnvironment
     let controller: ControllerClient
 
     /// It uses the broker's credentials at a location of the caller's choice, and adds users and ACLs.
-    static func accesses(of request: RestoreClusterRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.alter, .cluster), .clusterAction]
     }
 
     /// Each broker must check its own store before a reset, also behind a shared address.
-    static func route(_ request: RestoreClusterRequest, with router: Router) -> Route<
-        RestoreClusterRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         guard request.resetsBucket else { return Route(to: .here) }
         return router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .brokerNotAvailable)
     }
 
-    func handle(_ request: RestoreClusterRequest, _ reply: Reply<RestoreClusterResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         func respond(_ result: Result<RestorePlan?, MetadataError>) {
             var response = (try? result.get()).map(Self.describe) ?? RestoreClusterResponse()
             if case .failure(let error) = result {
@@ -72,9 +72,7 @@ struct RestoreClusterHandler: APIHandler {
 }
 
 extension RestoreClusterHandler: AuditedHandler {
-    static func changes(
-        _ request: RestoreClusterRequest, _ response: RestoreClusterResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         let change =
             request.resetsBucket
             ? "reset the bucket"

@@ -3,7 +3,6 @@ import HashTreeCollections
 import Metadata
 import Ports
 import RemoteLog
-import RemoteReads
 import RemoteTransfers
 import Replicas
 import Vocabulary

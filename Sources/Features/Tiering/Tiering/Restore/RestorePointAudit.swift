@@ -1,6 +1,5 @@
 import BrokerRuntime
 import Metadata
-import Ports
 import RemoteLog
 import Vocabulary
 

@@ -9,16 +9,16 @@ import Vocabulary
 /// AddPartitionsToTxn (24). Clients send versions 0 to 3, for one transaction. Brokers send later versions, for
 /// several (KIP-890).
 struct AddPartitionsToTxnHandler: APIHandler {
+    typealias Request = AddPartitionsToTxnRequest
+
     let transactions: TransactionCoordinator
 
     /// `handle` checks a client's topics. A broker has checked them before it sends a later version.
-    static func accesses(of request: AddPartitionsToTxnRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [version >= 4 ? .clusterAction : Access(.write, transactionalID: request.v3AndBelowTransactionalId)]
     }
 
-    static func route(_ request: AddPartitionsToTxnRequest, with router: Router) -> Route<
-        AddPartitionsToTxnRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         guard router.version >= 4 else {
             return Route(
                 to: router.coordinator(.transaction, of: request.v3AndBelowTransactionalId), .toCoordinator)
@@ -28,9 +28,7 @@ struct AddPartitionsToTxnHandler: APIHandler {
         }
     }
 
-    static func errorResponse(
-        to request: AddPartitionsToTxnRequest, _ error: ErrorCode, version: Int16
-    ) -> AddPartitionsToTxnResponse {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         guard version >= 4 else { return singleForm(Addition(request).result(error)) }
         var response = AddPartitionsToTxnResponse()
         if error == .clusterAuthorizationFailed { response.errorCode = error.rawValue }
@@ -40,7 +38,7 @@ struct AddPartitionsToTxnHandler: APIHandler {
         return response
     }
 
-    func handle(_ request: AddPartitionsToTxnRequest, _ reply: Reply<AddPartitionsToTxnResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard reply.version >= 4 else {
             if let denied = denial(of: request, reply.context) { return reply.send(denied) }
             let addition = Addition(request)

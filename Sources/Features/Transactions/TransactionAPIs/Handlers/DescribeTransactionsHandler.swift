@@ -7,14 +7,14 @@ import Vocabulary
 
 /// DescribeTransactions (65). Source: KIP-664.
 struct DescribeTransactionsHandler: APIHandler {
+    typealias Request = DescribeTransactionsRequest
+
     let transactions: TransactionCoordinator
 
     /// `route` checks each transactional id, and `handle` filters the topics.
-    static func accesses(of request: DescribeTransactionsRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: DescribeTransactionsRequest, with router: Router) -> Route<
-        DescribeTransactionsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         var request = request
         request.transactionalIds = request.transactionalIds.uniqued { $0 }
         return Route(request, items: \.transactionalIds, results: \.transactionStates, .toCoordinator) {
@@ -23,15 +23,13 @@ struct DescribeTransactionsHandler: APIHandler {
         }
     }
 
-    static func errorResponse(
-        to request: DescribeTransactionsRequest, _ error: ErrorCode, version: Int16
-    ) -> DescribeTransactionsResponse {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = DescribeTransactionsResponse()
         response.transactionStates = request.transactionalIds.uniqued { $0 }.map { .init($0, error) }
         return response
     }
 
-    func handle(_ request: DescribeTransactionsRequest, _ reply: Reply<DescribeTransactionsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let permissions = transactions.permissions(for: reply.context)
         var dependencies: [ShardState] = []
         var response = DescribeTransactionsResponse()

@@ -6,19 +6,19 @@ import Vocabulary
 
 /// InitProducerId (22). Source: KIP-98, KIP-360.
 struct InitProducerIdHandler: APIHandler {
+    typealias Request = InitProducerIdRequest
+
     let loop: LoopEnvironment
     let transactions: TransactionCoordinator
 
     /// `route` checks a producer without a transactional id.
-    static func accesses(of request: InitProducerIdRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         guard let id = request.transactionalId else { return [] }
         return [Access(.write, transactionalID: id)]
             + (request.enable2Pc ? [Access(.twoPhaseCommit, transactionalID: id)] : [])
     }
 
-    static func route(_ request: InitProducerIdRequest, with router: Router) -> Route<
-        InitProducerIdRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         if let id = request.transactionalId {
             return Route(to: router.coordinator(.transaction, of: id), .toCoordinator)
         }
@@ -27,13 +27,11 @@ struct InitProducerIdHandler: APIHandler {
         return Route(to: denied ?? .here)
     }
 
-    static func errorResponse(to request: InitProducerIdRequest, _ error: ErrorCode, version: Int16)
-        -> InitProducerIdResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         InitProducerIdResponse(error)
     }
 
-    func handle(_ request: InitProducerIdRequest, _ reply: Reply<InitProducerIdResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         if let id = request.transactionalId { return transactions.initProducer(id, request, reply) }
         guard (request.producerId == -1) == (request.producerEpoch == -1) else {
             return reply.fail(.invalidRequest)

@@ -12,6 +12,8 @@ import Vocabulary
 
 /// WriteTxnMarkers (27): ends transactions in the partitions that this broker leads. Source: KIP-98, KIP-890.
 final class WriteTxnMarkersHandler: APIHandler {
+    typealias Request = WriteTxnMarkersRequest
+
     private static let timeoutMs: Int32 = 5000
     /// Per request, because each costs a write.
     private static let markersMax: Int = 10_000
@@ -27,11 +29,9 @@ final class WriteTxnMarkersHandler: APIHandler {
     }
 
     /// `route` checks the two permissions of which one is needed.
-    static func accesses(of request: WriteTxnMarkersRequest, version: Int16) -> [Access] { [] }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func route(_ request: WriteTxnMarkersRequest, with router: Router) -> Route<
-        WriteTxnMarkersRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         // An administrator may abort a hanging transaction (KIP-1037).
         if let denied = router.denial(of: .clusterAction, unless: Access(.alter, .cluster)) {
             return Route(to: denied)
@@ -52,9 +52,7 @@ final class WriteTxnMarkersHandler: APIHandler {
         }
     }
 
-    static func errorResponse(to request: WriteTxnMarkersRequest, _ error: ErrorCode, version: Int16)
-        -> WriteTxnMarkersResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = WriteTxnMarkersResponse()
         response.markers = request.markers.map { asked in
             var marker = WriteTxnMarkersResponse.WritableTxnMarkerResult()
@@ -74,7 +72,7 @@ final class WriteTxnMarkersHandler: APIHandler {
         return response
     }
 
-    func handle(_ request: WriteTxnMarkersRequest, _ reply: Reply<WriteTxnMarkersResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let pending = PendingMarkers(Self.errorResponse(to: request, .none, version: reply.version), reply)
         let epochMax = coordinatorEpochMax
         // Each partition gets one write.
@@ -214,9 +212,7 @@ final class WriteTxnMarkersHandler: APIHandler {
 }
 
 extension WriteTxnMarkersHandler: AuditedHandler {
-    static func changes(
-        _ request: WriteTxnMarkersRequest, _ response: WriteTxnMarkersResponse, version: Int16
-    ) -> [AdminChange] {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         zip(request.markers, response.markers).flatMap { marker, results in
             let verb = marker.transactionResult ? "commit" : "abort"
             return results.topics.flatMap { topic in
