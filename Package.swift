@@ -83,7 +83,7 @@ let modules: [Module] = [
     Module("Base/SystemCalls", uses: "CSystemCalls"),
     Module("Base/Vocabulary"),
 
-    Module("Protocol/Authentication", optimize: .size, uses: "Cryptography Vocabulary"),
+    Module("Protocol/Authentication", optimize: .cold, uses: "Cryptography Vocabulary"),
     Module("Protocol/CLZ4", kind: .system(pkgConfig: "liblz4", apt: "liblz4-dev")),
     Module("Protocol/CSnappy", kind: .system(pkgConfig: "snappy", apt: "libsnappy-dev")),
     Module("Protocol/CZlib", kind: .system(pkgConfig: "zlib", apt: "zlib1g-dev")),
@@ -107,7 +107,7 @@ let modules: [Module] = [
     Module("Cluster/Peers", optimize: .size, uses: "Authentication BrokerRuntime Consensus Coordination Metadata MetadataLog Vocabulary"),
     Module("Cluster/Quorum", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Consensus Controller Coordination CoreProperties Cryptography HashTreeCollections Metadata MetadataLog Partitions Peers Ports Vocabulary"),
 
-    Module("Broker/AdminAPIs", optimize: .off, uses: "BrokerCore BrokerRuntime Configuration Consensus CoreProperties HashTreeCollections LogMaintenance Messages Metadata Partitions Peers Ports Quorum Replicas Requests Shares Telemetry Vocabulary"),
+    Module("Broker/AdminAPIs", optimize: .off, uses: "BrokerCore BrokerRuntime Configuration Consensus CoreProperties HashTreeCollections LogMaintenance Messages Metadata Partitions Peers Ports Quorum Replicas Requests Vocabulary"),
     Module("Broker/BrokerCore", uses: "BrokerRuntime CommitLog Configuration LogMaintenance Metadata Partitions Ports Quorum Replicas Replication Requests Vocabulary"),
     Module("Broker/BrokerRuntime", uses: "Authentication CommitLog Configuration CoreProperties Cryptography HashTreeCollections Messages Metadata Partitions Ports Principals Vocabulary Wire"),
     Module("Broker/ClusterAPIs", optimize: .size, uses: "BrokerCore BrokerRuntime Configuration HashTreeCollections Messages Metadata Partitions Ports Requests Vocabulary"),
@@ -125,7 +125,7 @@ let modules: [Module] = [
     Module("Features/Groups/Groups", optimize: .size, uses: "Configuration Coordinators CoreProperties HashTreeCollections HeapModule Messages Metadata Vocabulary Wire"),
     Module("Features/Health/HealthChecks", optimize: .cold, uses: "BrokerRuntime Configuration Consensus Controller CoreProperties HashTreeCollections Metadata MetadataLog Partitions Peers Ports Quorum Vocabulary"),
     Module("Features/Health/LinkMonitoring", optimize: .cold, uses: "BrokerCore BrokerRuntime HashTreeCollections Messages Metadata Partitions Replication Requests Vocabulary"),
-    Module("Features/Queues/ShareAPIs", optimize: .size, uses: "BrokerCore BrokerRuntime Client CommitLog Configuration CoordinatorRuntime Coordinators CoreProperties GroupAPIs Groups LogMaintenance Messages Metadata Partitions Records RemoteLog RemoteReads Replication Requests Shares Vocabulary Wire"),
+    Module("Features/Queues/ShareAPIs", optimize: .size, uses: "BrokerCore BrokerRuntime Client CommitLog Configuration CoordinatorRuntime Coordinators CoreProperties GroupAPIs Groups HashTreeCollections LogMaintenance Messages Metadata Partitions Records RemoteLog RemoteReads Replicas Replication Requests Shares Vocabulary Wire"),
     Module("Features/Queues/Shares", uses: "Configuration Coordinators CoreProperties HashTreeCollections HeapModule Messages Metadata Vocabulary Wire"),
     Module("Features/Schemas/AvroSchemas", uses: "JSONValues SchemaModel Vocabulary"),
     Module("Features/Schemas/CBacktracking", kind: .cxx(links: "pcre2-32")),
@@ -138,7 +138,7 @@ let modules: [Module] = [
     Module("Features/Schemas/SchemaRegistry", optimize: .cold, uses: "Cryptography HashTreeCollections JSONValues Messages SchemaModel Schemas Vocabulary"),
     Module("Features/Schemas/Schemas", uses: "AvroSchemas JSONSchemas ProtobufSchemas SchemaModel"),
     Module("Features/Security/SecurityAPIs", optimize: .off, uses: "Authentication BrokerCore BrokerRuntime Configuration Cryptography Messages Metadata Replicas Requests Vocabulary"),
-    Module("Features/Telemetry/ClientAPIs", optimize: .off, uses: "BrokerCore BrokerRuntime Configuration Messages Metadata Partitions Records Requests Telemetry Vocabulary"),
+    Module("Features/Telemetry/ClientAPIs", optimize: .off, uses: "BrokerCore BrokerRuntime Configuration Messages Metadata Partitions Records Replicas Requests Telemetry Vocabulary"),
     Module("Features/Telemetry/Telemetry", optimize: .cold, uses: "Configuration Coordinators HashTreeCollections HeapModule JSONValues Messages Metadata ProtobufSchemas Records Vocabulary"),
     Module("Features/Tiering/BackupAdmin", optimize: .off, uses: "Admin Client Configuration CoreProperties Messages Metadata Records SchemaClient SchemaRegistry Schemas Vocabulary"),
     Module("Features/Tiering/RemoteLog", optimize: .size, uses: "CommitLog Configuration CoreProperties HashTreeCollections Metadata Ports Records Vocabulary"),
@@ -162,7 +162,7 @@ let modules: [Module] = [
     Module("Server/Assembly", optimize: .size, uses: "AdminAPIs BrokerCore BrokerRuntime ClientAPIs ClusterAPIs CommitLog Configuration GroupAPIs HealthChecks Journal LinkMonitoring Metadata Partitions Ports ProduceFetch Quorum Replicas Requests SchemaAPIs SecurityAPIs ShareAPIs Tiering TransactionAPIs Vocabulary Znodes"),
     Module("Server/CAssets", kind: .c, data: "console report openapi.json"),
     Module("Server/CSearch", kind: .c),
-    Module("Server/Server", optimize: .off, uses: "Assembly Authentication BrokerCore BrokerRuntime CLinux CommitLog ConfigSources Configuration CoreProperties Cryptography Groups HTTPClients HTTPServing Host Logging Messages Metadata MetadataLog ObjectStores Partitions Platform Ports Principals RemoteLog Replicas SchemaConfiguration SecurityAPIs TLS Telemetry Vocabulary Znodes"),
+    Module("Server/Server", optimize: .off, uses: "Assembly Authentication BrokerCore BrokerRuntime CLinux CommitLog ConfigSources Configuration CoreProperties Cryptography HTTPClients HTTPServing Host Logging Messages Metadata MetadataLog ObjectStores Partitions Platform Ports Principals RemoteLog Replicas SchemaConfiguration SecurityAPIs TLS Telemetry Vocabulary Znodes"),
     Module("Server/WebConsole", optimize: .cold, uses: "Admin Authentication BrokerCore BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Configuration Coordination CoreProperties Cryptography HTTPClients HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions PlacementAdmin Platform Records SchemaAPIs SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares Telemetry Vocabulary Wire Znodes"),
 
     Module("Clients/Admin", optimize: .off, uses: "Client Messages Records Vocabulary Wire"),
@@ -173,7 +173,7 @@ let modules: [Module] = [
     Module("Clients/Needletail", uses: "Admin Authentication Client ClientSessions ClientSockets Logging Messages Platform Records TLS Vocabulary Wire ZooKeeper"),
     Module("Clients/NeedletailLifecycle", uses: "Needletail ServiceLifecycle"),
     Module("Clients/NeedletailMetrics", uses: "CoreMetrics Needletail"),
-    Module("Clients/PlacementAdmin", optimize: .size, uses: "Admin Client Configuration Messages Metadata Vocabulary Wire"),
+    Module("Clients/PlacementAdmin", optimize: .cold, uses: "Admin Client Configuration Messages Metadata Vocabulary Wire"),
     Module("Clients/SchemaClient", optimize: .size, uses: "Admin Client ClientRuntime JSONValues Messages Records SchemaModel SchemaRegistry Schemas Vocabulary"),
     Module("Clients/SecurityAdmin", optimize: .off, uses: "Admin Authentication Client Cryptography Messages Metadata Vocabulary"),
 

@@ -85,6 +85,7 @@ package struct ConfigDefinition: Sendable {
     package let isListed: Bool
     /// Broker configurations that give a topic's value, or other units of a broker's own. The first that is set wins.
     package let synonyms: [ConfigSynonym]
+    package let memoryDivisor: Int?
     let summary: String
 
     package var isSensitive: Bool { type == .password }

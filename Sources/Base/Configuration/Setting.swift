@@ -9,11 +9,13 @@ package struct Setting<Value: SettingValue>: AnySetting {
     ///   - type: the type that clients see, if it does not follow from `Value`.
     ///   - reach: of a broker property. The other scopes can always change at run time.
     ///   - synonyms: the broker properties that supply the value if this one is not set, the strongest first.
+    ///   - memoryDivisor: for a large memory limit. On a small host, the default is at most this part of the memory.
     package init(
         _ name: String, _ defaultValue: Value, in validator: ConfigValidator = .any,
         as type: ConfigType = Value.configType, of scope: ConfigDefinition.Scope = .broker,
         reach: ConfigDefinition.Reach = .readOnly, effect: ConfigDefinition.Effect = .now,
         ofListeners: Bool = false, isListed: Bool = true, from synonyms: [ConfigSynonym] = [],
+        memoryDivisor: Int? = nil,
         _ summary: String
     ) {
         self.defaultValue = defaultValue
@@ -21,7 +23,7 @@ package struct Setting<Value: SettingValue>: AnySetting {
             name: name, type: type, defaultValue: defaultValue.configText, validator: validator, scope: scope,
             reach: scope == .broker ? reach : .clusterWide, effect: effect,
             isListeners: ofListeners || reach == .perListener, isListed: isListed, synonyms: synonyms,
-            summary: summary)
+            memoryDivisor: memoryDivisor, summary: summary)
     }
 
     package var name: String { definition.name }

@@ -7,8 +7,6 @@ import Partitions
 import Ports
 import Replicas
 import Requests
-import Shares
-import Telemetry
 import Vocabulary
 
 /// The resources of one AlterConfigs or IncrementalAlterConfigs request: those that go to the controller, and
@@ -63,10 +61,14 @@ final class ConfigChanges {
         }
         if kind == .broker, !key.name.text.isEmpty, !acceptsAnyNode, !checkIsThisBroker(key) { return nil }
         if kind == .broker, !checkCordonedDirectories(key, assignments) { return nil }
-        if kind == .group, !checkDeadLetterAccess(key, assignments) { return nil }
-        if kind == .clientMetrics, !checkClientPatterns(key, assignments) { return nil }
-        accepted.append(ConfigResource(kind, key.name.text))
-        return accepted.last
+        let resource = ConfigResource(kind, key.name.text)
+        for (name, value) in assignments {
+            guard let error = loop.configGuards[name]?(resource, value, permissions) else { continue }
+            reject(key, error.code, error.message)
+            return nil
+        }
+        accepted.append(resource)
+        return resource
     }
 
     /// Takes effect at once and needs no controller, so it also works without a quorum.
@@ -93,31 +95,6 @@ final class ConfigChanges {
             }
             completion(completed + results.map { (Key($0.resource), $0.error) })
         }
-    }
-
-    /// The controller has no regular expressions.
-    private func checkClientPatterns(_ key: Key, _ assignments: [(name: String, value: String?)]) -> Bool {
-        guard let match = assignments.first(where: { $0.name == "match" })?.value,
-            let problem = Subscriptions.problem(inMatch: match)
-        else { return true }
-        reject(key, .invalidConfig, "Invalid regular expression in match: \(problem)")
-        return false
-    }
-
-    /// The broker writes dead letters with its own authority, so choosing their topic needs WRITE on it.
-    private func checkDeadLetterAccess(_ key: Key, _ assignments: [(name: String, value: String?)]) -> Bool {
-        let stored = loop.image.configs[ConfigResource(.group, key.name.text)]?[
-            QueueProperties.deadLetterTopic.name]
-        for (name, value) in assignments where name == QueueProperties.deadLetterTopic.name && value != stored
-        {
-            let topic = ConfigDefinition.trimmed(value ?? "")
-            guard !topic.isEmpty, let error = permissions.denial(of: Access(.write, topic: topic)) else {
-                continue
-            }
-            reject(key, error, "Setting \(name) needs an ACL that allows WRITE on that topic.")
-            return false
-        }
-        return true
     }
 
     /// The controller only counts the entries, so a misspelled one could cordon the whole broker.

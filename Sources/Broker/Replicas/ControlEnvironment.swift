@@ -30,6 +30,9 @@ package final class ControlEnvironment {
     package var topicResolvers: [TopicConfigs.Resolver] = []
     /// Topics that a feature creates with its own settings, so that no client may create them automatically.
     package var reservedTopics: Set<String> = []
+    /// By property: checks of a client's new value, before it goes to the controller.
+    package var configGuards: [String: (ConfigResource, _ value: String?, Permissions) -> MetadataError?] =
+        [:]
     /// Each returns the internal topic of that name, while a feature needs it and no client may delete it.
     package var deletionGuards: [(String, ClusterImage) -> InternalTopic?] = []
     package let directories: LogDirectories

@@ -61,7 +61,7 @@ package enum LogProperties {
         "log.flush.offset.checkpoint.interval.ms", 60_000, in: .atLeast(0), as: .int,
         "How long after a change a log's recovery point is checkpointed.")
     package static let cleanerDedupeBufferSize: Setting<Int64> = .init(
-        "log.cleaner.dedupe.buffer.size", 128 << 20, reach: .clusterWide,
+        "log.cleaner.dedupe.buffer.size", 128 << 20, reach: .clusterWide, memoryDivisor: 8,
         "Memory for keys during compaction, about 32 bytes each. A log with more keys takes several rounds.")
     package static let cleanerIOMaxBytesPerSecond: Setting<Double> = .init(
         "log.cleaner.io.max.bytes.per.second", .greatestFiniteMagnitude, reach: .clusterWide,

@@ -26,7 +26,7 @@ package enum NetworkProperties {
         "num.network.threads", 0, in: .atLeast(0), reach: .clusterWide, effect: .atStart, ofListeners: true,
         "Number of event loops that serve connections, appends and fetches. 0 means one per core.")
     package static let queuedMaxRequestBytes: Setting<Int> = .init(
-        "queued.max.request.bytes", 256 << 20, in: .atLeast(-1), as: .long,
+        "queued.max.request.bytes", 256 << 20, in: .atLeast(-1), as: .long, memoryDivisor: 8,
         "Memory for requests across all connections. At the limit, requests over 64 KiB wait unread. -1 or 0 means no limit."
     )
     package static let socketRequestMaxBytes: Setting<Int> = .init(

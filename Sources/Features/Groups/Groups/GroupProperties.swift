@@ -51,7 +51,7 @@ package enum GroupProperties {
     package static let offsetMetadataMaxBytes: Setting<Int> = .init(
         "offset.metadata.max.bytes", 4096, "Maximum size of the metadata string in an offset commit.")
     package static let offsetsMemoryMaxBytes: Setting<Int> = .init(
-        "offsets.memory.max.bytes", 512 << 20, in: .atLeast(1 << 20), as: .long,
+        "offsets.memory.max.bytes", 512 << 20, in: .atLeast(1 << 20), as: .long, memoryDivisor: 4,
         """
         Memory for committed offsets on this broker, about 200 bytes each. New groups get \
         COORDINATOR_NOT_AVAILABLE from 75%, and new offsets from 100%. Existing offsets can still be \

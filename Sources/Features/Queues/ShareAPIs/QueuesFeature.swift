@@ -3,7 +3,9 @@ package import BrokerRuntime
 package import Configuration
 import CoordinatorRuntime
 import GroupAPIs
+import HashTreeCollections
 package import Metadata
+import Replicas
 import Requests
 import Shares
 package import Vocabulary
@@ -46,6 +48,20 @@ package struct QueuesFeature: Feature {
         registry.add(
             ShareRequests(loop: loop, connections: services.connections, peers: peers, partitions: partitions)
         )
+    }
+
+    package func start(on services: ControlServices) {
+        // The broker writes dead letters with its own authority, so choosing their topic needs WRITE on it.
+        let name = QueueProperties.deadLetterTopic.name
+        services.loop.configGuards[name] = { [unowned loop = services.loop] resource, value, permissions in
+            let topic = ConfigDefinition.trimmed(value ?? "")
+            guard resource.kind == .group, !topic.isEmpty, value != loop.image.configs[resource]?[name] else {
+                return nil
+            }
+            return permissions.denial(of: Access(.write, topic: topic)).map {
+                MetadataError($0, "Setting \(name) needs an ACL that allows WRITE on that topic.")
+            }
+        }
     }
 
     package func addMetrics(to page: inout MetricsPage, now: Moment) {

@@ -2,6 +2,7 @@ package import BrokerCore
 package import BrokerRuntime
 package import Configuration
 package import Metadata
+import Replicas
 import Requests
 import Telemetry
 package import Vocabulary
@@ -28,6 +29,15 @@ package struct TelemetryFeature: Feature {
     package func start(on services: DataServices) {
         services.loop.registry.add(shared)
         services.loop.registry.add(TelemetrySessions(loop: services.loop, connections: services.connections))
+    }
+
+    package func start(on services: ControlServices) {
+        services.loop.configGuards[TelemetryProperties.match.name] = { resource, value, _ in
+            guard resource.kind == .clientMetrics, let problem = value.flatMap(Subscriptions.problem) else {
+                return nil
+            }
+            return MetadataError(.invalidConfig, "Invalid regular expression in match: \(problem)")
+        }
     }
 
     package func addMetrics(to page: inout MetricsPage, now: Moment) {

@@ -2,9 +2,6 @@ package import Configuration
 
 /// The properties of tiered storage (KIP-405) that the controller and the local log do not read.
 package enum TieringProperties {
-    package static let requestTimeoutMs: Setting<Int64> = .init(
-        "remote.storage.request.timeout.ms", 30_000, in: .atLeast(1),
-        "How long a request to the object store may make no progress. Needletail only.")
     package static let taskIntervalMs: Setting<Int64> = .init(
         "remote.log.manager.task.interval.ms", 30_000, in: .atLeast(1),
         "Interval between checks for segments to upload or expire.")
@@ -13,6 +10,7 @@ package enum TieringProperties {
         "The age up to which records may be missing from the newest restore point. Needletail only.")
     package static let cacheBytes: Setting<Int64> = .init(
         "remote.storage.cache.bytes", 128 << 20, in: .atLeast(1 << 20), reach: .clusterWide,
+        memoryDivisor: 16,
         "Memory for data read from the object store. Needletail only.")
     package static let restoreLeaseMs: Setting<Int64> = .init(
         "remote.storage.restore.lease.ms", 21_600_000, in: .atLeast(1000), reach: .clusterWide,
@@ -47,7 +45,7 @@ package enum TieringProperties {
     package static let all: [ConfigDefinition] = .init(settings: applied, withoutEffect: ignored)
 
     private static let applied: [any AnySetting] = [
-        requestTimeoutMs, taskIntervalMs, uploadIntervalMs, cacheBytes, restoreLeaseMs, restoreRetentionMs,
+        taskIntervalMs, uploadIntervalMs, cacheBytes, restoreLeaseMs, restoreRetentionMs,
         skipsUploaded, fetchMaxWaitMs, listOffsetsRequestTimeoutMs, copyMaxBytesPerSecond,
         fetchMaxBytesPerSecond,
         Setting<String?>(

@@ -3,7 +3,6 @@ import Configuration
 import CoreProperties
 import ObjectStores
 import Ports
-import RemoteLog
 
 extension SettingsReader {
     /// Nil without tiered storage.
@@ -22,7 +21,7 @@ extension SettingsReader {
         guard isEnabled, !url.isEmpty else { return nil }
         do {
             return try StoreSettings(
-                url: url, timeoutMs: self[TieringProperties.requestTimeoutMs], property: { text($0) },
+                url: url, timeoutMs: self[NodeProperties.remoteStorageTimeoutMs], property: { text($0) },
                 environment: ContainerEnvironment.processVariables)
         } catch {
             add(NodeProperties.remoteStorageURL.name, error.description)
