@@ -24,7 +24,7 @@ extension MetadataRecord {
             .configRemoved, .producerIDsAllocated, .historyStarted, .storageEpochSet, .scramCredentialDeleted,
             .scramBootstrapEnded, .delegationTokenSet, .delegationTokenDeleted, .controllerRegistered,
             .controllerUnregistered, .demotionSet, .remote:
-            return "\(self)"
+            return "\(self)".replacing("NeedletailMetadata.", with: "Metadata.")
         }
     }
 }

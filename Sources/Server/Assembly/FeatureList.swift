@@ -24,8 +24,8 @@ extension Features {
         GroupsFeature.self,
         TransactionsFeature.self,
         QueuesFeature.self,
-        TieringFeature.self,
         SchemasFeature.self,
+        TieringFeature.self,
         ZnodesFeature.self,
         TelemetryFeature.self,
     ]
