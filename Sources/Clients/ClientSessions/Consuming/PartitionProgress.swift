@@ -14,6 +14,8 @@ final class PartitionProgress {
     private(set) var lookup: Int?
     /// The application has chosen the position, and no fetch has confirmed it.
     private(set) var isSought: Bool = false
+    /// The last confirmed position, while `isSought`.
+    private var beforeSeek: Checkpoint?
     private var next: ReadPosition?
     private var firstUnprocessed: ReadPosition?
     /// Under which `firstUnprocessed` was returned.
@@ -77,6 +79,7 @@ final class PartitionProgress {
 
     /// The records before the new position stay unprocessed or uncommitted.
     func move(to start: ReadStart, isSought: Bool, leaderEpoch: Int32, serial: Int) {
+        if !self.isSought { beforeSeek = position.map { Checkpoint($0, serial: self.serial) } }
         if hasUncommitted, !self.isSought { endBeforeMove = max(endBeforeMove, next?.offset ?? 0) }
         (self.start, next, seekLimit, overridesLookup) = (start, nil, nil, lookup != nil)
         (serials, uncommittedSinceMove) = (serials.lowerBound...serial, nil)
@@ -127,11 +130,17 @@ final class PartitionProgress {
 
     /// Nil if there is nothing new to commit.
     func checkpoint(includesUnprocessed: Bool, includesStart: Bool) -> Checkpoint? {
-        guard let position = includesUnprocessed ? position : isSought ? nil : processed,
-            hasAdvanced || includesStart,
-            position.offset != committed || hasUncommitted && !isHeld || hasUncommitted && includesUnprocessed
+        guard let position = includesUnprocessed ? position : processed, hasAdvanced || includesStart
         else { return nil }
-        return Checkpoint(position, serial: position == next ? serial : heldSerial)
+        var checkpoint = Checkpoint(position, serial: position == next ? serial : heldSerial)
+        if isSought, !includesUnprocessed {
+            // The seek may lead out of the log, so only the records that were processed before it count.
+            guard let beforeSeek, next != nil else { return nil }
+            if beforeSeek.position.offset < position.offset { checkpoint = beforeSeek }
+            if checkpoint.position.offset < committed ?? 0 { return nil }
+        }
+        let isNew = checkpoint.position.offset != committed
+        return isNew || hasUncommitted && (!isHeld || includesUnprocessed) ? checkpoint : nil
     }
 
     /// Tasks may commit their records in any order.

@@ -290,6 +290,16 @@ final class AssignedPartitionsTests {
         #expect(partitions.position(of: place)?.offset == 3)
     }
 
+    @Test(arguments: [(Int64(3), Int64?.none), (11, 11), (1000, 12)])
+    func `the records before an unconfirmed seek are committed`(target: Int64, expected: Int64?) throws {
+        #expect(try read() == [11])
+        partitions.seek(place, to: .offset(Offset(target)))
+        partitions.confirm()
+        #expect(processed?.offset == expected)
+        partitions.didCommit(partitions.checkpoints(includesUnprocessed: false))
+        #expect(processed == nil)
+    }
+
     @Test func `one read joins small fetches`() throws {
         for offset: Int64 in 13...15 { fetch([offset..<offset + 1]) }
         #expect(try read(4) == [11, 12, 13, 14] && read(4) == [15])
