@@ -193,6 +193,8 @@ package final class AssignedPartitions {
         }
     }
 
+    func requireRenewal() { for slot in slots.values { slot.needsRenewal = true } }
+
     func committed(in place: TopicPartition) -> Int64? { slots[place]?.committed }
 
     func valid(_ checkpoints: Checkpoints) -> Checkpoints {

@@ -9,6 +9,8 @@ final class GroupParticipant {
     private enum Phase { case running, committingLast, leaving, closed }
 
     private static let commitMs: Int64 = 1000
+    /// Without members, each offset expires `offsets.retention.minutes` after its last commit.
+    private static let renewalMs: Int64 = 30_000
     private static let retryMs: Int64 = 100
     private static let leaveMs: Int64 = 3000
 
@@ -31,6 +33,7 @@ final class GroupParticipant {
     private var failures: [SessionError] = []
     private var notBefore: Instant = .distantPast
     private var nextCommit: Instant = .distantPast
+    private var renewedAt: Instant?
     private var nextLookup: Instant = .distantPast
     private var isReaderStuck: Bool = false
 
@@ -80,6 +83,11 @@ final class GroupParticipant {
             losePartitions(partitions.places.isEmpty ? nil : .membershipExpired)
         }
         channel.receive(from: &cluster, at: now)
+        renewedAt = renewedAt ?? now
+        if member == nil, now.milliseconds(since: renewedAt ?? now) >= Self.renewalMs {
+            renewedAt = now
+            partitions.requireRenewal()
+        }
         isReaderStuck = now.milliseconds(since: readAt) > group.processingTimeoutMs
         while channel.isIdle, let commit = commits.first, commit.deadline <= now {
             commits.removeFirst().finish(.failure(.group(group.name, problem?.error ?? .timedOut)))

@@ -8,6 +8,8 @@ final class PartitionProgress {
     private(set) var serials: ClosedRange<Int>
     /// It returns no more records.
     var isRevoked: Bool = false
+    /// The next commit includes it even if its offset is the same.
+    var needsRenewal: Bool = false
     /// Where reading begins while `next` is unknown.
     private(set) var start: ReadStart
     /// Set while the group's offset is needed. It changes when an earlier lookup becomes useless.
@@ -139,8 +141,8 @@ final class PartitionProgress {
             if beforeSeek.position.offset < position.offset { checkpoint = beforeSeek }
             if checkpoint.position.offset < committed ?? 0 { return nil }
         }
-        let isNew = checkpoint.position.offset != committed
-        return isNew || hasUncommitted && (!isHeld || includesUnprocessed) ? checkpoint : nil
+        let isDue = checkpoint.position.offset != committed || needsRenewal
+        return isDue || hasUncommitted && (!isHeld || includesUnprocessed) ? checkpoint : nil
     }
 
     /// Tasks may commit their records in any order.
@@ -150,7 +152,7 @@ final class PartitionProgress {
 
     func didCommit(_ checkpoint: Checkpoint) {
         let position = checkpoint.position
-        (committed, committedSerial) = (position.offset, checkpoint.serial)
+        (committed, committedSerial, needsRenewal) = (position.offset, checkpoint.serial, false)
         if checkpoint.serial >= heldSerial, firstUnprocessed?.offset ?? .max < position.offset {
             (firstUnprocessed, heldSerial) = (position, checkpoint.serial)
         }

@@ -300,6 +300,21 @@ final class AssignedPartitionsTests {
         #expect(processed == nil)
     }
 
+    @Test(arguments: [false, true])
+    func `only a non-member commits an unchanged offset again`(isMember: Bool) throws {
+        let group = GroupParticipant(
+            try #require(settings.group), topics: isMember ? ["t"] : [], partitions, SessionReports())
+        var cluster = Cluster(Cluster.Settings(bootstrap: [Endpoint(host: "h", port: 1)]))
+        for ms: Int64 in [0, 30_000] {
+            #expect(processed == nil)
+            let now = Instant(nanoseconds: 0).adding(milliseconds: ms)
+            _ = group.advance(&cluster, readAt: now, at: now)
+        }
+        #expect(processed?.offset == (isMember ? nil : 10))
+        partitions.didCommit(partitions.checkpoints(includesUnprocessed: false))
+        #expect(processed == nil)
+    }
+
     @Test func `one read joins small fetches`() throws {
         for offset: Int64 in 13...15 { fetch([offset..<offset + 1]) }
         #expect(try read(4) == [11, 12, 13, 14] && read(4) == [15])
