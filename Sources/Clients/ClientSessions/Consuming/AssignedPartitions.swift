@@ -260,6 +260,7 @@ package final class AssignedPartitions {
             restart(place)
             rebalances.didDrop(place)
         }
+        seeks = seeks.filter { $0.key.topic != topic }
         (firstPartitionCounts[topic], former) = (0, former.filter { $0.key.topic != topic })
     }
 

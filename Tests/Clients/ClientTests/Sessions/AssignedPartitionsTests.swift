@@ -315,6 +315,18 @@ final class AssignedPartitionsTests {
         #expect(processed == nil)
     }
 
+    @Test(arguments: [false, true])
+    func `a waiting seek does not apply to a re-created topic`(isRecreated: Bool) {
+        restart { $0.group = nil }
+        let other = TopicPartition(topic: "t", partition: 1)
+        partitions.seek(other, to: .offset(7))
+        for id: UInt64 in isRecreated ? [1, 2] : [1] {
+            partitions.noteID(TopicID(high: id, low: id), of: "t")
+        }
+        partitions.assign([other])
+        #expect(partitions.position(of: other)?.offset == (isRecreated ? nil : 7))
+    }
+
     @Test func `one read joins small fetches`() throws {
         for offset: Int64 in 13...15 { fetch([offset..<offset + 1]) }
         #expect(try read(4) == [11, 12, 13, 14] && read(4) == [15])
