@@ -193,6 +193,8 @@ package final class AssignedPartitions {
         }
     }
 
+    func requireRenewal() { for slot in slots.values { slot.needsRenewal = true } }
+
     func committed(in place: TopicPartition) -> Int64? { slots[place]?.committed }
 
     func valid(_ checkpoints: Checkpoints) -> Checkpoints {
@@ -258,6 +260,7 @@ package final class AssignedPartitions {
             restart(place)
             rebalances.didDrop(place)
         }
+        seeks = seeks.filter { $0.key.topic != topic }
         (firstPartitionCounts[topic], former) = (0, former.filter { $0.key.topic != topic })
     }
 

@@ -290,6 +290,43 @@ final class AssignedPartitionsTests {
         #expect(partitions.position(of: place)?.offset == 3)
     }
 
+    @Test(arguments: [(Int64(3), Int64?.none), (11, 11), (1000, 12)])
+    func `the records before an unconfirmed seek are committed`(target: Int64, expected: Int64?) throws {
+        #expect(try read() == [11])
+        partitions.seek(place, to: .offset(Offset(target)))
+        partitions.confirm()
+        #expect(processed?.offset == expected)
+        partitions.didCommit(partitions.checkpoints(includesUnprocessed: false))
+        #expect(processed == nil)
+    }
+
+    @Test(arguments: [false, true])
+    func `only a non-member commits an unchanged offset again`(isMember: Bool) throws {
+        let group = GroupParticipant(
+            try #require(settings.group), topics: isMember ? ["t"] : [], partitions, SessionReports())
+        var cluster = Cluster(Cluster.Settings(bootstrap: [Endpoint(host: "h", port: 1)]))
+        for ms: Int64 in [0, 30_000] {
+            #expect(processed == nil)
+            let now = Instant(nanoseconds: 0).adding(milliseconds: ms)
+            _ = group.advance(&cluster, readAt: now, at: now)
+        }
+        #expect(processed?.offset == (isMember ? nil : 10))
+        partitions.didCommit(partitions.checkpoints(includesUnprocessed: false))
+        #expect(processed == nil)
+    }
+
+    @Test(arguments: [false, true])
+    func `a waiting seek does not apply to a re-created topic`(isRecreated: Bool) {
+        restart { $0.group = nil }
+        let other = TopicPartition(topic: "t", partition: 1)
+        partitions.seek(other, to: .offset(7))
+        for id: UInt64 in isRecreated ? [1, 2] : [1] {
+            partitions.noteID(TopicID(high: id, low: id), of: "t")
+        }
+        partitions.assign([other])
+        #expect(partitions.position(of: other)?.offset == (isRecreated ? nil : 7))
+    }
+
     @Test func `one read joins small fetches`() throws {
         for offset: Int64 in 13...15 { fetch([offset..<offset + 1]) }
         #expect(try read(4) == [11, 12, 13, 14] && read(4) == [15])
