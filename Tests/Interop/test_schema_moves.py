@@ -142,14 +142,14 @@ def test_a_failover_right_after_a_demotion_keeps_old_schemas_and_avoids_new_ids(
     old.tool("config", "set", "--topic", "_schemas", "max.compaction.lag.ms=100")
     eventually(lambda: len(old.values("_schemas")[0]) == 2, 30, what="compaction")
     mirror(old, new, "--once")
-    assert "promoted orders\npromoted _schemas" in new.tool(*FORCE)
+    new.tool(*FORCE)
     theirs.register("late", avro("Late"))
     uncopied = ours.register("new", avro("New"))
     mirror(new, old, *DEMOTE)
     assert "log replay" in old.tool(*FORCE)
     (common,) = old.servers[0].directory.glob("**/_schemas-0.0.*-truncated")
     old.tool("log", "replay", common, "--topic", "_schemas", "--allow-compacted")
-    assert has_its_meaning(old) and theirs.register("next", avro("Next")) > uncopied
+    assert has_its_meaning(old) and theirs.register("next", avro("Next")) not in (2, uncopied)
 
 
 def test_a_demotion_compares_the_schemas_of_separate_registries(site):
@@ -215,3 +215,18 @@ def test_dead_letters_may_have_the_schemas_of_any_topic(site):
     source.create("dead")
     source.write("dead", {0: [framed(theirs.register("payments-value", '"int"'), bytes(1))]})
     assert "id 1 belongs to another schema" in mirror(source, target, "--topic", "dead", "--once", code=1)
+
+
+def test_the_broker_skips_ids_once_after_each_promotion(site):
+    (old, theirs), (new, ours) = site(), site()
+    theirs.register("first", '"int"')
+    mirror(old, new, "--once")
+    new.tool(*FORCE, "--no-schemas")
+    first = ours.register("a", avro("A"))
+    assert first > 10_000 and ours.register("b", avro("B")) == first + 1
+    mirror(new, old, *DEMOTE)
+    mirror(new, old, "--once")
+    old.tool(*FORCE)
+    mirror(old, new, *DEMOTE)
+    new.tool(*FORCE)
+    assert ours.register("c", avro("C")) > first + 10_000

@@ -155,7 +155,7 @@ def test_a_mirror_and_a_restore_keep_ids_and_guids(new_cluster, tmp_path):
         assert copy.register("a", avro("a")) == 1
         assert copy.code("POST", "subjects/new/versions", {"schema": '"int"'}) == 42205
     mirror(source, target, "promote", "--quiet-for", "2s", "_schemas")
-    assert copy.register("new", '"int"') == 10_004
+    assert copy.register("new", '"int"') >= 10_004
 
     wait_restore_point(source)
     source.close()

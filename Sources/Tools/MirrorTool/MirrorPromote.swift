@@ -115,18 +115,7 @@ struct MirrorPromote: ParsableCommand {
             return mirrors.forEach { host.write(output: "would promote \($0.name)") }
         }
         link.copy([])
-        // A promoted registry issues the source's next ids until it has skipped them, so it comes last.
-        let target = MirrorCluster(link: link, side: .target)
-        try promote(mirrors.filter { $0.name != TopicName.schemas }, target)
-        try promote(mirrors.filter { $0.name == TopicName.schemas }, target)
-        if force || mirrors.contains(where: { $0.name == TopicName.schemas }) {
-            // The source skipped ids at its own promotion, perhaps from the same one.
-            let wasDemoted = mirrors.contains {
-                $0.name == TopicName.schemas && $0.targetConfigs[MirrorConfig.endOffsets] != nil
-            }
-            let skips = force && wasDemoted ? 10 + Int(host.randomNumber() % 90) : 1
-            try schemas?.skipIDs(times: skips, isForced: force)
-        }
+        try promote(mirrors, MirrorCluster(link: link, side: .target))
         guard link.hasSource else { return }
         try MirrorSettings(link, report: report).copy(
             groups: groups?.filter, positions: positions, topics: Set(known.map(\.name)))
@@ -290,7 +279,9 @@ struct MirrorPromote: ParsableCommand {
                     AdminRequests.alterTopicConfigs(
                         topic.name,
                         set: [(MirrorConfig.promoted, topic.targetConfigs[MirrorConfig.source]!.value)],
-                        delete: [MirrorConfig.source, MirrorConfig.demotion, MirrorConfig.endOffsets])
+                        // By that offset, the registry tells this promotion from the one before the demotion.
+                        delete: [MirrorConfig.source, MirrorConfig.demotion]
+                            + (topic.name == TopicName.schemas ? [] : [MirrorConfig.endOffsets]))
                 })
             // A producer does not retry a read-only topic's error.
             try target.awaitLeaders(of: batch, areMirrors: false)

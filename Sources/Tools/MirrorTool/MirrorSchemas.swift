@@ -112,29 +112,6 @@ final class MirrorSchemas {
         }
     }
 
-    /// For after a promotion. A registry that is still a mirror issues no ids.
-    func skipIDs(times: Int, isForced: Bool) throws {
-        try report.tolerating(
-            "the registry may issue ids that the source has used; to prevent that, run this command again with --force"
-        ) {
-            guard try target.metadata().topics[TopicName.schemas] != nil,
-                try target.configs(of: [TopicName.schemas]).values.first?[MirrorConfig.source] == nil
-            else { return }
-            try target.retrying {
-                do {
-                    try RegistryClient(target.connection).send(
-                        "POST", ["needletail", "skip-ids"], ["times": "\(times)"])
-                } catch let failure as RegistryFailure {
-                    // This broker may not know of the promotion yet.
-                    if failure.isTemporary || failure.code == 42205 {
-                        throw ClientError.unreachable(failure.description)
-                    }
-                    if isForced { throw MirrorError(failure.description) }
-                }
-            }
-        }
-    }
-
     private static func refusal(of topic: String, _ reason: String) -> String {
         "topic \(topic) could be read with the wrong schema on the target: \(reason). If its consumers keep the source's registry, pass --no-schemas"
     }

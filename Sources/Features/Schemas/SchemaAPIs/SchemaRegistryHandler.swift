@@ -100,7 +100,8 @@ final class SchemaRegistryHandler: AnyBrokerHandler {
         loop.post(
             toSchemas: .write(
                 .init(
-                    request: request, permissions: permissions(reply.context), deadline: deadline,
+                    request: request, permissions: permissions(reply.context), takeover: topic.takeover,
+                    deadline: deadline,
                     callback: callback)
             ))
     }

@@ -6,26 +6,6 @@ import SchemaRegistry
 import Schemas
 import Vocabulary
 
-extension RestorePoints {
-    /// For a restored registry. Records and clients may have ids that the original issued after the point.
-    /// - Returns: warnings.
-    package func skipSchemaIDs() -> [String] {
-        do {
-            try connection.retrying {
-                do {
-                    try RegistryClient(connection).send("POST", ["needletail", "skip-ids"])
-                } catch let failure as RegistryFailure where failure.code == 42205 {
-                    // This broker may not know yet that the restore has ended.
-                    throw ClientError.unreachable(failure.description)
-                }
-            }
-            return []
-        } catch {
-            return ["the registry may issue ids again that were used after the restore point: \(error)"]
-        }
-    }
-}
-
 /// Brings back the schemas of a restored topic, each before the first record that names it.
 final class RestoredSchemas {
     private let topic: String

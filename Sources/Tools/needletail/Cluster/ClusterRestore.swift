@@ -87,11 +87,6 @@ struct ClusterRestore: ParsableCommand {
                         .of(response.errorCode), nil, needs: "alter and cluster-action on the cluster"))
         }
         for warning in response.warnings { complain("warning: \(warning)") }
-        if !dryRun, !originalIsGone, response.topics.contains(where: { $0.name == TopicName.schemas }) {
-            // A restored mirror refuses this, so the session must not be patient.
-            let points = selection.points(try AdminSession(connection))
-            for warning in points.skipSchemaIDs() { complain("warning: \(warning)") }
-        }
         switch (originalIsGone, json) {
         case (true, true): print(JSON.object([("ownsOriginal", .bool(!dryRun)), ("dryRun", .bool(dryRun))]))
         case (true, false):

@@ -78,9 +78,6 @@ struct TopicRestoreCommand: ParsableCommand {
                     complain("warning: skipped \($0)")
                 }
             }
-            if target == TopicName.schemas {
-                for warning in selection.points(session).skipSchemaIDs() { complain("warning: \(warning)") }
-            }
         }
         guard json else {
             print(

@@ -36,6 +36,18 @@ final class SchemaTopic {
             ? nil : .unavailable("\(TopicName.schemas) is not compacted; set its cleanup.policy=compact")
     }
 
+    /// Names the last promotion or restore, by which this cluster took the log over from another registry.
+    var takeover: String? {
+        let image = loop.topology.image
+        let config = image.config(.topic(TopicName.schemas))
+        let (promoted, restored) = (config[MirrorConfig.promoted], image.remote.sources.last?.history)
+        guard promoted != nil || restored != nil, let id = image.topicIDs[TopicName.schemas] else {
+            return nil
+        }
+        // The offset tells the promotions of one topic apart.
+        return "takeover/\(id)/\(config[MirrorConfig.endOffsets] ?? "")/\(restored ?? .zero)"
+    }
+
     func protectIfNeeded() {
         guard !loop.topology.image.managesSchemas, loop.topology.topic(named: TopicName.schemas) != nil,
             refusal == nil

@@ -16,6 +16,8 @@ final class SchemaWriter {
         /// Nil for `RegistryState.repairs`.
         let request: SchemaRegistryRequest?
         let permissions: SubjectPermissions?
+        /// From the metadata that showed the topic as writable. This loop's may be older.
+        var takeover: String?
         let deadline: Instant
         let callback: LoopCallback<Outcome>
     }
@@ -67,13 +69,21 @@ final class SchemaWriter {
                 guard let request = change.request else {
                     return append(RegistryOutcome(repairing: snapshot.state), at: snapshot.position)
                 }
-                RegistryWork.run(shared.call(request, on: snapshot, change.permissions), on: loop) {
-                    [unowned self] in append($0, at: snapshot.position)
+                var state = snapshot.state
+                let gap =
+                    change.takeover.map { IDGap.leave(in: &state, after: $0, random: loop.random.next()) }
+                    ?? []
+                let call = shared.call(
+                    request, on: SchemaSnapshot(state, at: snapshot.position), change.permissions)
+                RegistryWork.run(call, on: loop) {
+                    [unowned self] in append($0, after: gap, at: snapshot.position)
                 }
             })
     }
 
-    private func append(_ outcome: RegistryOutcome, at position: ReadSchemaLogRequest) {
+    private func append(
+        _ outcome: RegistryOutcome, after gap: [RegistryRecord] = [], at position: ReadSchemaLogRequest
+    ) {
         if outcome.records.isEmpty { return finish(.done(outcome)) }
         guard let topic = loop.topology.topic(id: position.topicId), let partition = topic.partition(0) else {
             return finish(.notAppended("\(TopicName.schemas) has another leader"))
@@ -89,7 +99,7 @@ final class SchemaWriter {
         }
         // One batch, so that a change is atomic.
         var builder = BatchBuilder()
-        for record in outcome.records {
+        for record in gap + outcome.records {
             builder.append(
                 timestamp: loop.turn.now.timestamp.milliseconds, key: record.key, value: record.value)
         }

@@ -50,7 +50,6 @@ struct RegistryRoutes {
             },
             Route("POST /needletail/import") { call, _ in try VersionImport(call).run() },
             Route("POST /needletail/import/*") { try VersionImport.adoptConfig($0, $1[0]) },
-            Route("POST /needletail/skip-ids") { call, _ in try VersionImport.skipIDs(call) },
             Route("GET /schemas") { call, _ in Listings(call: call).schemas() },
             Route("GET /subjects") { call, _ in Listings(call: call).subjects() },
             Route("GET /contexts") { call, _ in Listings(call: call).contexts() },

@@ -9,6 +9,7 @@ package struct RegistryRecord: Sendable {
         case config(Subject), mode(Subject), deleteSubject(Subject), clearSubject(Subject), context(Subject)
         /// Keeps a context's highest id after compaction has removed its schema. Other registries skip it.
         /// With an id in place of the subject's name, it keeps the GUID of that permanently deleted schema.
+        /// Any other name is that of a promotion or restore; see `IDGap`.
         case highestID(Subject)
 
         /// Nil for a kind that this registry does not use.

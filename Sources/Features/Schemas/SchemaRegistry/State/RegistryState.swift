@@ -19,6 +19,8 @@ package struct RegistryState: Sendable {
     private(set) var configs: TreeDictionary<Subject, JSON> = [:]
     private(set) var modes: TreeDictionary<Subject, String> = [:]
     private(set) var contexts: TreeSet<ExactText> = ["."]
+    /// The promotions and restores that have their `IDGap`.
+    private(set) var takeovers: TreeSet<ExactText> = []
 
     package init() {}
 
@@ -178,7 +180,10 @@ package struct RegistryState: Sendable {
             if value == nil { contexts.remove(scope.context) } else { contexts.insert(scope.context) }
         case .highestID(let scope):
             raiseHighestID(in: scope.context, to: value?["maxId"]?.int32)
-            guard let number = Int32(scope.name.text) else { return }
+            guard let number = Int32(scope.name.text) else {
+                if !scope.isContext { takeovers.insert(scope.name) }
+                return
+            }
             deletedGUIDs[SchemaID(context: scope.context, number: number)] = value?["guid"]?.string.flatMap(
                 SchemaGUID.init)
         case .deleteSubject(let subject):

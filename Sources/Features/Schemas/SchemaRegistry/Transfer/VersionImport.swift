@@ -6,9 +6,6 @@ import Vocabulary
 /// Adds a version from `RegistryExport` with its id. Unlike import mode, it changes no setting that an interrupted
 /// command could leave behind.
 struct VersionImport {
-    /// More than a registry issues while its mirror lags.
-    private static let skippedIDs: Int32 = 10_000
-
     private let call: RegistryCall
     private let key: VersionKey
     private let entry: SubjectVersion
@@ -67,11 +64,11 @@ struct VersionImport {
         }
         // The source keeps issuing ids, and more of its topics may follow.
         let sourceMax = max(entry.id, call.parameter("maxId").flatMap { Int32($0) } ?? 0)
-        let isNear = Int(state.highestID(in: id.context)) - Int(sourceMax) < Self.skippedIDs / 2
+        let isNear = Int(state.highestID(in: id.context)) - Int(sourceMax) < IDGap.countMin / 2
         return RegistryOutcome(
             [:],
             after: state.records(adding: added, to: key.subject)
-                + (isNear ? [Self.skip(from: sourceMax, in: id.context)] : []),
+                + (isNear ? [IDGap.record(after: sourceMax, in: key.subject.wholeContext)] : []),
             access, "import version \(added.version) with id \(added.id)")
     }
 
@@ -86,14 +83,6 @@ struct VersionImport {
         return call.flag("validateOnly") ? RegistryOutcome([:]) : outcome
     }
 
-    private static func skip(from id: Int32, in context: ExactText, count: Int32 = skippedIDs)
-        -> RegistryRecord
-    {
-        RegistryRecord(
-            .highestID(Subject(context: context.text, name: "")),
-            ["maxId": .of(id + min(count, (.max - id) / 2))])
-    }
-
     private func hasMeaning(of known: StoredSchema) -> Bool {
         let own = entry.schema
         guard known.format == own.format, known.references == own.references,
@@ -102,15 +91,5 @@ struct VersionImport {
         if known.text.exact == own.text.exact { return true }
         let texts = [known, own].map { try? call.parsed($0).storedText(normalized: false).exact }
         return texts[0] != nil && texts[0] == texts[1]
-    }
-
-    /// After a promotion, records may name ids that only the old registry has. Those must never be issued.
-    static func skipIDs(_ call: RegistryCall) throws(RegistryError) -> RegistryOutcome {
-        let count = skippedIDs * Int32(call.parameter("times").flatMap { UInt8($0) } ?? 1)
-        let records = call.state.contexts.sorted().map {
-            skip(from: call.state.highestID(in: $0), in: $0, count: count)
-        }
-        return RegistryOutcome(
-            [:], after: records, try call.require(.configure, on: .global), "skip \(count) ids")
     }
 }
