@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from confluent_kafka import Producer
 
 from broker import eventually
 from mirroring import RunningMirror, bounds, mirror
@@ -177,15 +178,17 @@ def test_a_record_waits_for_the_first_schema_of_its_topic(site, tmp_path, has_re
     assert bounds(target, "orders") == (0, 1)
 
 
-def test_a_record_waits_until_the_registry_is_mirrored(site, tmp_path):
+@pytest.mark.parametrize("has_registry", [True, False])
+def test_a_record_waits_until_the_registry_is_mirrored(site, tmp_path, has_registry):
     (source, theirs), (target, _) = site(), site()
-    theirs.register("other", '"int"')
+    if has_registry:
+        theirs.register("other", '"int"')
     source.create("orders")
-    with RunningMirror(source, target, tmp_path, "--topic", "orders", "--interval", "2s") as running:
+    with RunningMirror(source, target, tmp_path, "--topic", "orders", "--interval", "600s") as running:
         running.wait_for(topics=1)
-        source.write("orders", {0: [framed(theirs.register("orders-value", ORDER), bytes(2))]})
+        source.write("orders", {0: [framed(theirs.register("orders-value", ORDER), bytes([100, 2]))]})
         eventually(lambda: bounds(target, "orders") == (0, 1), 30)
-    assert "_schemas" in target.topics()
+    assert has_its_meaning(target)
 
 
 def test_a_restored_registry_skips_the_ids_after_its_point(site, tmp_path):
@@ -212,9 +215,41 @@ def test_an_id_is_taken_if_consumers_would_get_another_schema(site, subject, sch
 def test_dead_letters_may_have_the_schemas_of_any_topic(site):
     (source, theirs), (target, ours) = site(), site()
     assert theirs.register("orders-value", ORDER) == ours.register("own", SWAPPED)
-    source.create("dead")
-    source.write("dead", {0: [framed(theirs.register("payments-value", '"int"'), bytes(1))]})
+    source.create("dead", [[1]] * 4)
+    payment = framed(theirs.register("payments-value", '"int"'), bytes(1))
+    source.write("dead", {partition: [payment] for partition in range(4)})
+    mirror(source, target, "--topic", "dead", "--once")
+    assert ours.get("subjects/payments-value/versions/latest")["id"] == 2
+    source.write("dead", {3: [framed(1, b"corrupt"), framed(1, bytes(2))]})
     assert "id 1 belongs to another schema" in mirror(source, target, "--topic", "dead", "--once", code=1)
+    assert framed(1, bytes(2)) not in target.values("dead")[3]
+
+
+def test_a_key_stops_at_an_id_that_only_the_target_has(site, tmp_path):
+    source, _ = site(properties(f"file://{tmp_path}/a") | RETAINED)
+    target, ours = site(properties(f"file://{tmp_path}/b"))
+    source.create("orders", config=TIERED)
+    producer = Producer(source.client_config({"compression.type": "lz4"}))
+    producer.produce("orders", b"plain" * 100, framed(ours.register("own", SWAPPED), bytes(2)))
+    assert producer.flush(30) == 0
+    assert "the schema id 1" in mirror(source, target, "--once", code=1) and bounds(target, "orders") == (0, 0)
+    wait_restore_point(source)
+    restore = ("topic", "restore", "orders", "--as", "copy", "--from", f"file://{tmp_path}/a")
+    assert "the schema id 1" in target.tool(*restore, code=1)
+
+
+def test_binary_records_that_resemble_taken_ids_move(site):
+    (source, theirs), (target, ours) = site(), site()
+    assert theirs.register("orders-value", ORDER) == ours.register("own", SWAPPED)
+    ours.register("more", ORDER)
+    # The last three bytes of some of these numbers are valid payloads.
+    values = [(high << 24 | low).to_bytes(8, "big") for high in range(300) for low in (0, 0x800101)]
+    values += [framed(number, b"\xff" * 20) for number in (1, 2)]
+    source.create("binary")
+    source.write("binary", {0: values})
+    mirror(source, target, "--topic", "binary", "--once")
+    mirror(source, target, "promote", "binary", "--quiet-for", "2s")
+    assert target.values("binary")[0] == values
 
 
 def test_the_broker_skips_ids_once_after_each_promotion(site):

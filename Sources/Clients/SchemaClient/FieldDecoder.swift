@@ -50,7 +50,9 @@ package final class FieldDecoder {
         Self.tag(of: record, isKey: isKey, in: records) != nil
     }
 
-    static func tag(of record: RecordView, isKey: Bool, in records: UnsafeRawBufferPointer) -> SchemaTag? {
+    private static func tag(of record: RecordView, isKey: Bool, in records: UnsafeRawBufferPointer)
+        -> SchemaTag?
+    {
         guard let range = isKey ? record.key : record.value else { return nil }
         return SchemaTag(
             header(of: record, isKey: isKey, in: records) ?? UnsafeRawBufferPointer(rebasing: records[range]))
@@ -87,7 +89,7 @@ package final class FieldDecoder {
     }
 
     /// The last one, which deserializers use.
-    private static func header(of record: RecordView, isKey: Bool, in records: UnsafeRawBufferPointer)
+    static func header(of record: RecordView, isKey: Bool, in records: UnsafeRawBufferPointer)
         -> UnsafeRawBufferPointer?
     {
         if record.headerCount == 0 { return nil }

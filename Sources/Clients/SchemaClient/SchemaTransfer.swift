@@ -3,7 +3,6 @@ package import Client
 import JSONValues
 import Records
 package import SchemaRegistry
-package import Schemas
 import Vocabulary
 
 /// Gives a cluster's registry the schemas of records that come from another registry, with the same ids.
@@ -14,10 +13,12 @@ package final class SchemaTransfer {
         case refused(String)
     }
 
-    private let target: RegistryClient
+    let target: RegistryClient
     private let keepsLatest: Bool
     private var state: RegistryState = RegistryState()
     private var export: RegistryExport?
+    /// Of the source's records.
+    private(set) var loadedCount: Int = 0
     private var copied: Set<ExactText> = []
 
     /// - Parameter keepsLatest: versions of a subject that exists are added as soft-deleted.
@@ -38,7 +39,7 @@ package final class SchemaTransfer {
             try? state.replay(
                 RegistryRecord(key: copy.key ?? [], value: copy.value),
                 timestamp: record.timestamp.milliseconds)
-            export = nil
+            (export, loadedCount) = (nil, loadedCount + 1)
             return true
         }
     }
@@ -55,14 +56,6 @@ package final class SchemaTransfer {
             _ = try send(version, isHidden: isHidden, validateOnly: false)
             copied.insert(version.key)
         }
-    }
-
-    /// Whether the cluster's registry has a schema for it.
-    package func targetKnows(_ tag: SchemaTag) throws -> Bool {
-        do { _ = try target.schema(tag, near: "") } catch let failure as RegistryFailure
-            where !failure.isTemporary
-        { return failure.status == 403 }
-        return true
     }
 
     private func send(_ version: RegistryExport.Version, isHidden: Bool, validateOnly: Bool) throws -> JSON {
@@ -83,22 +76,5 @@ package final class SchemaTransfer {
                 : failure.description.dropLast(failure.description.hasSuffix(".") ? 1 : 0)
             throw Failure.refused("the registry cannot take \(version.name): \(reason)")
         }
-    }
-}
-
-extension FetchedChunk {
-    /// What looks like a schema id or GUID.
-    package func schemaTags(inKeys: Bool = true) throws -> Set<SchemaTag> {
-        var tags: Set<SchemaTag> = []
-        try forEachRecord { record, payload throws(RecordError) in
-            payload.withUnsafeBytes { records in
-                if inKeys, let tag = FieldDecoder.tag(of: record.view, isKey: true, in: records) {
-                    tags.insert(tag)
-                }
-                if let tag = FieldDecoder.tag(of: record.view, isKey: false, in: records) { tags.insert(tag) }
-            }
-            return true
-        }
-        return tags
     }
 }

@@ -18,20 +18,37 @@ package struct MirrorCopier: Sendable {
         fileprivate var rank: (Int, BrokerID) { (step?.rawValue ?? -1, broker) }
     }
 
+    /// Fetched records that are not written until they are released.
+    package struct HeldRun: Sendable {
+        package let chunk: FetchedChunk
+        fileprivate let key: Key
+        fileprivate let ticket: Int
+    }
+
     private struct Slot: Sendable {
         var copy: PartitionCopy
+        var holds: [(ticket: Int, generation: Int, start: Int64)] = []
         var isReading: Bool = false
         var isWriting: Bool = false
         var fetchedAt: Instant = Instant(nanoseconds: .min)
         /// Partitions that got records go last in the next request, so that the size limit starves none.
         var servedAt: Instant = Instant(nanoseconds: .min)
+
+        var hasWritableRun: Bool {
+            !copy.runs.isEmpty
+                && !holds.contains { $0.generation == copy.generation && $0.start == copy.runs[0].start }
+        }
     }
 
-    private struct Key: Hashable, Sendable {
+    fileprivate struct Key: Hashable, Sendable {
         let targetID: TopicID
         let partition: Int32
     }
 
+    /// If set, each fetched run appears in `takeHeldRuns`, and needs `release` or `refuse`.
+    package var holdsRuns: Bool = false
+    private var heldRuns: [HeldRun] = []
+    private var lastTicket: Int = 0
     private var slots: [Key: Slot] = [:]
     private var inFlight: [Channel: [(key: Key, generation: Int)]] = [:]
     private let timeoutMs: Int64
@@ -83,6 +100,32 @@ package struct MirrorCopier: Sendable {
         return warnings
     }
 
+    // MARK: - Held runs
+
+    package mutating func takeHeldRuns() -> [HeldRun] { exchange(&heldRuns, with: []) }
+
+    package mutating func release(_ run: HeldRun) {
+        slots[run.key]?.holds.removeAll { $0.ticket == run.ticket }
+    }
+
+    /// Drops the partition's unwritten records, which would fill the buffer. They are fetched again after a pause.
+    package mutating func refuse(_ run: HeldRun, _ reason: String, isRetriable: Bool, at now: Instant) {
+        if let slot = slots[run.key],
+            slot.holds.contains(where: { $0.ticket == run.ticket && $0.generation == slot.copy.generation })
+        {
+            slots[run.key]!.copy.restart(reason, isRetriable: isRetriable, at: now)
+        }
+        release(run)
+    }
+
+    private mutating func holdLastRun(of key: Key) {
+        guard let copy = slots[key]?.copy, let run = copy.runs.last else { return }
+        lastTicket += 1
+        slots[key]!.holds.append((lastTicket, copy.generation, run.start))
+        let chunk = FetchedChunk(place: copy.place, response: run.bytes, from: Offset(run.start))
+        heldRuns.append(HeldRun(chunk: chunk, key: key, ticket: lastTicket))
+    }
+
     // MARK: - Requests
 
     /// The calls to send now. Each must end in `completed`.
@@ -103,7 +146,7 @@ package struct MirrorCopier: Sendable {
                 ready[Channel(step: step, broker: leader), default: []].append(key)
             }
             guard copy.notBefore <= now else { continue }
-            if copy.hasWritableRun, !slot.isWriting { add(nil) }
+            if slot.hasWritableRun, !slot.isWriting { add(nil) }
             if slot.isReading { continue }
             // One run is being written while the next is fetched.
             let mayRead = copy.runs.count < 2 && !(copy.step == .targetEnd && slot.isWriting)
@@ -263,7 +306,10 @@ package struct MirrorCopier: Sendable {
                 }
                 let runCount = slots[key]!.copy.runs.count
                 slots[key]!.copy.found(records: data, at: now, clock: clock)
-                if slots[key]!.copy.runs.count > runCount { slots[key]!.servedAt = now }
+                if slots[key]!.copy.runs.count > runCount {
+                    slots[key]!.servedAt = now
+                    if holdsRuns { holdLastRun(of: key) }
+                }
                 byteCount += data.records?.count ?? 0
             }
         }

@@ -12,8 +12,6 @@ package struct MirroredTopic: Equatable, Sendable {
     package let partitionCount: Int
     /// The source's `delete.retention.ms`; nil unless it is compacted.
     package let tombstoneRetentionMs: Int64?
-    /// By partition. Later records are not written yet, because the target may lack their schemas.
-    package var writableEnds: [Int64]?
 
     package init(
         name: String, sourceID: TopicID, targetID: TopicID, partitionCount: Int, tombstoneRetentionMs: Int64?
@@ -77,10 +75,6 @@ package struct PartitionCopy: Sendable {
         (self.topic, place) = (topic, TopicPartition(topic: topic.name, partition: partition))
     }
 
-    package var hasWritableRun: Bool {
-        !runs.isEmpty
-            && runs[0].end <= topic.writableEnds.map { $0.dropFirst(Int(place.partition)).first ?? 0 } ?? .max
-    }
     package var fetchOffset: Int64 { check?.cursor ?? next }
     package var hasUnfetchedRecords: Bool { source.map { next < $0.stable } ?? true }
     /// Whether the target has everything that was committed at the source when the copy started.
@@ -217,7 +211,7 @@ package struct PartitionCopy: Sendable {
     private mutating func succeeded() { (failures, failingSince, problem) = (0, nil, nil) }
 
     /// The source may have changed meanwhile, so its last copied record is compared again.
-    private mutating func restart(_ reason: String, isRetriable: Bool, at now: Instant) {
+    mutating func restart(_ reason: String, isRetriable: Bool, at now: Instant) {
         (step, runs, check, lastSourceEpoch) = (.targetEnd, [], nil, -1)
         generation += 1
         let since = failingSince ?? now

@@ -47,9 +47,9 @@ struct DivergedSchemas {
             var tags: Set<SchemaTag> = []
             let offsets = (bounds[prefix.place] ?? 0..<0).clamped(to: prefix.end..<Int64.max)
             try target.read(prefix.place, offsets) {
-                tags.formUnion(try $0.schemaTags().filter(transfer.source.knows))
+                tags.formUnion(try $0.schemaMarks().map(\.tag).filter(transfer.source.knows))
             }
-            versions += transfer.source.versions(of: prefix.place.topic, tags: tags, isSample: false)
+            versions += transfer.source.versions(of: prefix.place.topic, tags: tags)
         }
         (self.source, self.transfer, self.versions) = (source, transfer, versions)
         try copy(validateOnly: true)

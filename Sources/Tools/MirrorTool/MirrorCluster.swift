@@ -22,6 +22,8 @@ struct MirrorCluster {
     /// Makes one attempt, so that `retrying` also repeats the checks before a request.
     let connection: MirrorConnection
     let retryingConnection: MirrorConnection
+    /// The topics that `metadata` asks for; nil for all.
+    var scope: [String]?
 
     /// Keeps a response about many topics or groups small.
     static let itemsPerRequest: Int = 200
@@ -49,7 +51,7 @@ struct MirrorCluster {
         }
     }
 
-    func metadata() throws -> ClusterView { try retrying { try connection.refresh(topics: nil) } }
+    func metadata() throws -> ClusterView { try retrying { try connection.refresh(topics: scope) } }
 
     /// A topic that has just been deleted has no entry.
     func configs(of topics: [String]) throws -> [ExactText: [String: Config]] {

@@ -88,7 +88,6 @@ struct MirrorInventory {
     /// Sorted by name.
     let topics: [Topic]
     let sourceHasSchemas: Bool
-    let targetHasSchemas: Bool
 
     /// Kafka's own state, also where its Metadata does not call it internal.
     private static let internalNames: Set<String> = [
@@ -129,7 +128,6 @@ struct MirrorInventory {
         // After a promotion in stages, these have not moved.
         for name in reversed { (sourceConfigs[name], targetConfigs[name]) = (nil, nil) }
         sourceHasSchemas = sourceView.topics[TopicName.schemas] != nil
-        targetHasSchemas = targetView.topics[TopicName.schemas] != nil
         let cluster = sourceView.clusterID ?? ""
         topics = Set(sourceConfigs.keys).union(targetConfigs.keys).sorted().compactMap { name in
             let from = sourceConfigs[name] == nil ? nil : sourceView.topics[name]

@@ -11,7 +11,9 @@ struct MirrorError: Error {
     let message: String
     var isUnreachable: Bool = false
 
-    init(_ message: String) { self.message = message }
+    init(_ message: String, isUnreachable: Bool = false) {
+        (self.message, self.isUnreachable) = (message, isUnreachable)
+    }
 
     init(_ error: ClientError, at side: MirrorCopier.Side, needs permission: String? = nil) {
         message = "\(side.rawValue): \(error.explained(needs: permission))"
@@ -35,6 +37,10 @@ final class MirrorLink {
     let timeoutMs: Int64
     /// Called at least every 50 ms while the thread waits.
     var observer: ((MirrorCopier) -> Void)?
+    /// Decides when fetched records may be written.
+    weak var schemas: MirrorSchemas? { didSet { copier.holdsRuns = schemas != nil } }
+    private(set) var topics: [MirroredTopic] = []
+    private(set) var copiesRegistry: Bool = false
     let host: any MirrorHost
     private var drivers: [Side: any AdminTransport] = [:]
     private var tokens: [(channel: MirrorCopier.Channel, token: Int)] = []
@@ -65,8 +71,18 @@ final class MirrorLink {
     }
 
     func copy(_ topics: [MirroredTopic]) {
+        (self.topics, copiesRegistry) = (topics, topics.contains { $0.name == TopicName.schemas })
         copier.assign(topics)
         nextSchedule = now
+    }
+
+    func release(_ run: MirrorCopier.HeldRun) {
+        copier.release(run)
+        nextSchedule = now
+    }
+
+    func refuse(_ run: MirrorCopier.HeldRun, _ error: MirrorError) {
+        copier.refuse(run, error.message, isRetriable: error.isUnreachable, at: now)
     }
 
     /// Sends admin calls at once, and waits for all of them.
@@ -81,7 +97,10 @@ final class MirrorLink {
 
     func wait(milliseconds: Int64) throws {
         let limit = now.adding(milliseconds: milliseconds)
-        while now < limit { try turn(until: limit) }
+        while now < limit {
+            try turn(until: limit)
+            try schemas?.checkWaitingRuns()
+        }
     }
 
     private func turn(until limit: Instant) throws {
@@ -96,6 +115,7 @@ final class MirrorLink {
             copier.completed(channel, result, at: now, clock: host.wallTime)
             nextSchedule = now
         }
+        for run in copier.takeHeldRuns() { schemas?.fetched(run) }
         guard now >= nextSchedule else { return }
         nextSchedule = now.adding(milliseconds: 50)
         if let source = drivers[.source] { schedule(source, target) }

@@ -86,11 +86,13 @@ struct MirrorPromote: ParsableCommand {
             try MirrorCoverage(link, report: report).checkVisibility(
                 topics: filter, groups: groups?.filter)
             if !force {
-                try schemas?.copy(for: inventory, validateOnly: true).refusals.values.sorted().forEach(
+                try schemas?.copy(for: inventory, validateOnly: true).values.sorted().forEach(
                     report.problem)
             }
             try copyRecords(link, &inventory, filter, topics, comparison, report)
-            ends = link.copiedEnds
+            ends = link.copiedEnds.filter {
+                $0.key.topic != TopicName.schemas || filter.selects($0.key.topic)
+            }
             positions = try awaitQuiet(link, upTo: ends, filter, topics, groups, comparison, report)
             if let schemas { try copy(schemas, link, inventory, report) }
         } else if known.contains(where: \.isMirror) {
@@ -158,13 +160,12 @@ struct MirrorPromote: ParsableCommand {
         _ schemas: MirrorSchemas, _ link: MirrorLink, _ inventory: MirrorInventory, _ report: MirrorReport
     ) throws {
         do {
-            try schemas.warnOfExternalSchemas(in: inventory)
-            let outcome = try schemas.copy(for: inventory)
-            outcome.refusals.values.sorted().forEach(report.problem)
-            link.copy(outcome.registry)
+            try schemas.copy(for: inventory).values.sorted().forEach(report.problem)
+            if report.problems.isEmpty || force { try schemas.checkSamples(of: inventory) }
+            link.copy(schemas.registry)
             try link.catchUp(every: 5000) {}
             report.problems(of: link.copier.copies)
-            if !outcome.registry.isEmpty {
+            if !schemas.registry.isEmpty {
                 report.warnOnce(
                     "\(TopicName.schemas) stays a mirror; register new schemas on the source and keep mirroring it, or promote it too"
                 )

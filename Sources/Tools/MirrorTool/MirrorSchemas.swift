@@ -9,119 +9,204 @@ import SchemaRegistry
 import Schemas
 import Vocabulary
 
-/// Keeps the schema ids in copied records meaningful when `_schemas` is not among the selected topics.
+/// Keeps the schema ids in copied records meaningful: unless one registry mirrors the other, every run passes a
+/// `SchemaGate` before it is written.
 ///
-/// A target without that topic gets a mirror of it, so that only the source issues ids while topics move in stages.
+/// A target without `_schemas` gets a mirror of it, so that only the source issues ids while topics move in stages.
 /// A target with its own gets the schemas of the selected topics, if their ids are free.
 final class MirrorSchemas {
-    struct Outcome {
-        /// To be copied with the selected topics.
-        var registry: [MirroredTopic] = []
-        /// The topics that must not move, with the reasons.
-        var refusals: [String: String] = [:]
-        /// The offsets up to which the target has the schemas of these topics.
-        var ends: [String: [Int64]] = [:]
-    }
-
     private static let sampledPartitions: Int = 3
-    private static let sampleLifetimeMs: Int64 = 300_000
     private static let place: TopicPartition = TopicPartition(topic: TopicName.schemas, partition: 0)
 
-    private let source: MirrorCluster
-    private let target: MirrorCluster
+    /// To be copied with the selected topics.
+    private(set) var registry: [MirroredTopic] = []
+    private let link: MirrorLink
+    private var source: MirrorCluster
+    private var target: MirrorCluster
     private let topics: MirrorTopics
     private let filter: NameFilter
     private let report: MirrorReport
-    private var log: (id: TopicID?, offset: Int64, transfer: SchemaTransfer)?
-    private var samples: [String: (tags: Set<SchemaTag>, expiry: Instant)] = [:]
+    private var gate: SchemaGate
+    /// What the gate has of the source's `_schemas`.
+    private var loaded: (id: TopicID, end: Int64)?
+    /// Why that topic cannot be read.
+    private var denial: String?
+    /// The source's registry is a mirror of the target's.
+    private var isReversed: Bool = false
+    /// The target was found to keep its own registry, since the last `refresh`.
+    private var isSeparate: Bool = false
+    /// A record needs the mirror of `_schemas`, which has not caught up yet.
+    private var awaitsRegistry: Bool = false
+    private var waiting: [(run: MirrorCopier.HeldRun, marks: Set<SchemaMark>)] = []
+    /// A retry waits on the link, which then calls `checkWaitingRuns`.
+    private var isBusy: Bool = false
 
     init(_ link: MirrorLink, selecting filter: NameFilter, topics: MirrorTopics, report: MirrorReport) {
         (source, target) = (
             MirrorCluster(link: link, side: .source), MirrorCluster(link: link, side: .target)
         )
-        (self.filter, self.topics, self.report) = (filter, topics, report)
+        (source.scope, target.scope) = ([TopicName.schemas], [TopicName.schemas])
+        (self.link, self.filter, self.topics, self.report) = (link, filter, topics, report)
+        gate = SchemaGate(SchemaTransfer(to: target.retryingConnection))
+        link.schemas = self
     }
 
+    /// Copies the subjects that are named after the topics, which producers need even if no record does.
     /// - Parameter validateOnly: changes nothing.
-    func copy(for inventory: MirrorInventory, validateOnly: Bool = false) throws -> Outcome {
-        let moving = inventory.topics.filter { $0.state == .new || $0.state == .mirroring }
-        if moving.isEmpty || moving.contains(where: { $0.name == TopicName.schemas }) { return Outcome() }
-        if !inventory.sourceHasSchemas {
-            guard inventory.targetHasSchemas else { return Outcome() }
-            // The source's first schema may get an id that the target has issued.
-            let ends = Self.ends(of: moving, try bounds(of: moving))
-            if try source.metadata().topics[TopicName.schemas] == nil { return Outcome(ends: ends) }
+    /// - Returns: the topics that must not move, with the reasons.
+    func copy(for inventory: MirrorInventory, validateOnly: Bool = false) throws -> [String: String] {
+        let moving = inventory.topics.filter { $0.state == .new || $0.state == .mirroring }.map(\.name)
+        guard inventory.sourceHasSchemas, !moving.isEmpty, !moving.contains(TopicName.schemas) else {
+            (registry, isReversed) = ([], false)
+            return [:]
         }
-        let registry: MirrorInventory.Topic
-        let transfer: SchemaTransfer
-        var outcome = Outcome()
-        do {
-            guard let found = try describeRegistry() else { return outcome }
-            if let mirrored = found.mirrored { return Outcome(registry: [mirrored]) }
-            // A record's schema was registered before it, so the registry is read last.
-            outcome.ends = Self.ends(of: moving, try sample(moving, inKeys: true))
-            (registry, transfer) = (found, try load(found))
-        } catch let error as MirrorError where !error.isUnreachable {
-            // The sample misses ids in keys.
-            report.notCopied("no schemas are copied: \(error.message)")
-            let refusals = try taggedTopics(among: moving).map { ($0, Self.refusal(of: $0, error.message)) }
-            return Outcome(refusals: Dictionary(uniqueKeysWithValues: refusals))
+        isBusy = true
+        defer { isBusy = false }
+        guard let separate = try readingRegistry(findSeparateRegistry) else { return [:] }
+        try load()
+        let needs = moving.map { (topic: $0, versions: gate.transfer.source.versions(of: $0)) }.filter {
+            !$0.versions.isEmpty
         }
-        let needs = moving.map {
-            (
-                topic: $0.name,
-                versions: transfer.source.versions(
-                    of: $0.name, tags: samples[$0.name]?.tags ?? [], isSample: true)
-            )
-        }
-        .filter { !$0.versions.isEmpty }
-        guard let first = needs.first else { return outcome }
-        if registry.state == .new, !filter.excludes(registry.name) {
-            report.warnOnce(
-                "topic \(first.topic) has schemas, so \(registry.name) is mirrored too; the target's registry is read-only until that is promoted"
-            )
-            if let problem = try topics.create([registry], validateOnly: validateOnly).first {
-                throw MirrorError(problem)
-            }
-            if validateOnly { return Outcome() }
-            let created = try MirrorInventory.settled(
-                source.link, selecting: Self.registryFilter(), failedCount: 0
-            ).mirrored
-            if created.isEmpty {
-                throw MirrorError("\(registry.name) is not mirrored yet; run the command again")
-            }
-            return Outcome(registry: created)
-        }
-        for (topic, versions) in needs {
-            do {
-                try target.retrying { try transfer.copy(versions, validateOnly: validateOnly) }
-            } catch SchemaTransfer.Failure.noRegistry {
-                warnOfMissingSchemas(topic, "the target's built-in registry is off")
-            } catch SchemaTransfer.Failure.refused(let reason) {
-                outcome.refusals[topic] = Self.refusal(of: topic, reason)
+        guard let first = needs.first, try !mirror(separate, for: first.topic, validateOnly: validateOnly)
+        else { return [:] }
+        return try needs.reduce(into: [:]) { refusals, need in
+            refusals[need.topic] = try refusal(of: need.topic) {
+                try gate.transfer.copy(need.versions, validateOnly: validateOnly)
             }
         }
-        return outcome
     }
 
-    /// For a source whose registry is elsewhere, or hidden by ACLs.
-    func warnOfExternalSchemas(in inventory: MirrorInventory) throws {
-        if inventory.sourceHasSchemas { return }
-        for topic in try taggedTopics(among: inventory.topics.filter { $0.state == .mirroring }) {
-            warnOfMissingSchemas(topic, "the source shows no \(TopicName.schemas)")
+    // MARK: - Records
+
+    private var isShared: Bool { isReversed || link.copiesRegistry }
+
+    /// Sends no request.
+    func fetched(_ run: MirrorCopier.HeldRun) {
+        if isShared, !awaitsRegistry { return link.release(run) }
+        do {
+            let marks = gate.unchecked(try run.chunk.schemaMarks(), of: run.chunk.place.topic)
+            if marks.isEmpty || run.chunk.place == Self.place {
+                link.release(run)
+            } else {
+                waiting.append((run, marks))
+            }
+        } catch {
+            link.refuse(
+                run,
+                MirrorError("the source has a corrupt batch after offset \(run.chunk.from.value) (\(error))"))
         }
+    }
+
+    func checkWaitingRuns() throws {
+        if isBusy || waiting.isEmpty { return }
+        isBusy = true
+        defer { isBusy = false }
+        // A record's schema was registered before it, so the registry is read after these runs.
+        var runs = exchange(&waiting, with: [])[...]
+        do {
+            let targetIDs = try refresh()
+            while let (run, marks) = runs.first {
+                if let reason = try admit(marks, in: run.chunk, targetIDs) {
+                    link.refuse(run, MirrorError(reason))
+                } else {
+                    try requireRegistryCaughtUp()
+                    link.release(run)
+                }
+                runs.removeFirst()
+            }
+        } catch let error as MirrorError {
+            for (run, _) in runs { link.refuse(run, error) }
+        }
+    }
+
+    /// For a promotion: the records may have been copied with `--no-schemas`, or use a registry that is elsewhere.
+    func checkSamples(of inventory: MirrorInventory) throws {
+        if isShared || !registry.isEmpty { return }
+        isBusy = true
+        defer { isBusy = false }
+        let (cluster, mirrors) = (
+            MirrorCluster(link: link, side: .source), inventory.topics.filter { $0.state == .mirroring }
+        )
+        let view = try cluster.metadata()
+        let bounds = try cluster.bounds(
+            of: mirrors.flatMap { $0.places(in: $0.source) }.filter { view[$0]?.leader ?? .none != .none })
+        let places = mirrors.flatMap {
+            $0.places(in: $0.source).filter { bounds[$0]?.isEmpty == false }.prefix(Self.sampledPartitions)
+        }
+        var targetIDs: Set<Int32>?
+        for place in places {
+            for (chunk, marks) in try samples(of: place, bounds[place]!, cluster) where !marks.isEmpty {
+                if !inventory.sourceHasSchemas, marks.contains(where: \.isPlausible) {
+                    warnOfMissingSchemas(place.topic, "the source shows no \(TopicName.schemas)")
+                }
+                targetIDs = try targetIDs ?? refresh()
+                try admit(marks, in: chunk, targetIDs ?? []).map(report.problem)
+            }
+        }
+    }
+
+    /// The oldest, the middle and the newest records.
+    private func samples(of place: TopicPartition, _ offsets: Range<Int64>, _ cluster: MirrorCluster) throws
+        -> [(FetchedChunk, Set<SchemaMark>)]
+    {
+        let (start, end) = (offsets.lowerBound, offsets.upperBound)
+        var found: [(FetchedChunk, Set<SchemaMark>)] = []
+        // The last offset may be a transaction marker.
+        for offset in Set([start, start + (end - start) / 2, max(start, end - 2)]).sorted() {
+            try report.tolerating("\(place) was not searched for schema ids") {
+                try cluster.read(place, from: offset, bytesMax: 16 << 10) {
+                    found.append(($0, try $0.schemaMarks()))
+                }
+            }
+        }
+        return found
+    }
+
+    /// - Returns: why the records must not move.
+    private func admit(_ marks: Set<SchemaMark>, in chunk: FetchedChunk, _ targetIDs: Set<Int32>) throws
+        -> String?
+    {
+        let topic = chunk.place.topic
+        if isShared { return nil }
+        if let denial, marks.contains(where: \.isPlausible) { return Self.refusal(of: topic, denial) }
+        if !isSeparate,
+            gate.unchecked(marks, of: topic).contains(where: { gate.transfer.source.knows($0.tag) })
+        {
+            guard let found = try findSeparateRegistry(), try !mirror(found, for: topic, validateOnly: false)
+            else {
+                awaitsRegistry = !isReversed
+                link.copy(link.topics + registry)
+                return nil
+            }
+            isSeparate = true
+        }
+        return try refusal(of: topic, marks) {
+            try gate.admit(marks, in: chunk, of: topic, targetIDs: targetIDs)
+        }
+    }
+
+    private func requireRegistryCaughtUp() throws {
+        awaitsRegistry =
+            awaitsRegistry && link.copier.copies.contains { $0.place == Self.place && !$0.isCaughtUp }
+        if awaitsRegistry {
+            throw MirrorError("its records wait for the copy of \(TopicName.schemas)", isUnreachable: true)
+        }
+    }
+
+    private func refusal(of topic: String, _ marks: Set<SchemaMark> = [], by body: () throws -> Void) throws
+        -> String?
+    {
+        do { try target.retrying(body) } catch SchemaTransfer.Failure.noRegistry {
+            warnOfMissingSchemas(topic, "the target's built-in registry is off")
+            gate.waive(marks, of: topic)
+        } catch SchemaTransfer.Failure.refused(let reason) {
+            return Self.refusal(of: topic, reason)
+        }
+        return nil
     }
 
     private static func refusal(of topic: String, _ reason: String) -> String {
         "topic \(topic) could be read with the wrong schema on the target: \(reason). If its consumers keep the source's registry, pass --no-schemas"
-    }
-
-    /// Numeric keys and values often begin with zeros.
-    private func taggedTopics(among topics: [MirrorInventory.Topic]) throws -> [String] {
-        samples = [:]
-        _ = try sample(topics, inKeys: false)
-        return exchange(&samples, with: [:]).filter { !$0.value.tags.subtracting([.id(0)]).isEmpty }.keys
-            .sorted()
     }
 
     private func warnOfMissingSchemas(_ topic: String, _ reason: String) {
@@ -130,70 +215,85 @@ final class MirrorSchemas {
         )
     }
 
+    // MARK: - Registries
+
     private static func registryFilter() throws -> NameFilter {
         try NameFilter(included: [TopicName.schemas], excluded: [])
     }
 
-    /// Nil if the source's registry is itself a mirror of the target's.
-    private func describeRegistry() throws -> MirrorInventory.Topic? {
-        if let origin = try source.configs(of: [TopicName.schemas]).values.first?[MirrorConfig.source],
-            origin.value.hasPrefix("\(try target.metadata().clusterID ?? "")/")
-        {
-            return nil
+    /// Nil if one registry is a mirror of the other.
+    private func findSeparateRegistry() throws -> MirrorInventory.Topic? {
+        let origin = try source.configs(of: [TopicName.schemas]).values.first?[MirrorConfig.source]
+        isReversed = try origin?.value.hasPrefix("\(target.metadata().clusterID ?? "")/") == true
+        let found =
+            isReversed ? nil : try MirrorInventory(link, selecting: Self.registryFilter()).topics.first
+        guard isReversed || found != nil else {
+            throw MirrorError("the source no longer shows \(TopicName.schemas)", isUnreachable: true)
         }
-        return try MirrorInventory(source.link, selecting: Self.registryFilter()).topics.first
+        registry = found?.mirrored.map { [$0] } ?? []
+        return registry.isEmpty ? found : nil
     }
 
-    private func load(_ registry: MirrorInventory.Topic) throws -> SchemaTransfer {
-        let offsets = try source.bounds(of: [Self.place])[Self.place] ?? 0..<0
-        if log?.id != registry.source?.id || log?.offset ?? 0 > offsets.upperBound { log = nil }
-        // After an error it starts again, because a record must not be applied twice.
-        let (id, offset, transfer) =
-            log.take() ?? (registry.source?.id, 0, SchemaTransfer(to: target.retryingConnection))
-        try source.read(Self.place, max(offset, offsets.lowerBound)..<offsets.upperBound, transfer.load)
-        log = (id, offsets.upperBound, transfer)
-        return transfer
-    }
-
-    private func bounds(of topics: [MirrorInventory.Topic]) throws -> [TopicPartition: Range<Int64>] {
-        let view = try source.metadata()
-        return try source.bounds(
-            of: topics.flatMap { $0.places(in: $0.source) }.filter { view[$0]?.leader ?? .none != .none })
-    }
-
-    private static func ends(of topics: [MirrorInventory.Topic], _ bounds: [TopicPartition: Range<Int64>])
-        -> [String: [Int64]]
+    /// - Returns: false if the target keeps a registry of its own.
+    private func mirror(_ found: MirrorInventory.Topic, for topic: String, validateOnly: Bool) throws -> Bool
     {
-        topics.reduce(into: [:]) { ends, topic in
-            ends[topic.name] = topic.places(in: topic.source).map { bounds[$0]?.upperBound ?? 0 }
+        guard found.state == .new, !filter.excludes(found.name) else { return false }
+        report.warnOnce(
+            "topic \(topic) has schemas, so \(found.name) is mirrored too; the target's registry is read-only until that is promoted"
+        )
+        if let problem = try topics.create([found], validateOnly: validateOnly).first {
+            throw MirrorError(problem)
         }
+        if validateOnly { return true }
+        registry = try MirrorInventory.settled(link, selecting: Self.registryFilter(), failedCount: 0)
+            .mirrored
+        if registry.isEmpty { throw MirrorError("\(found.name) is not mirrored yet; run the command again") }
+        awaitsRegistry = true
+        return true
     }
 
-    /// Reads the oldest, the middle and the newest records of a few partitions.
-    /// - Returns: the offsets of all partitions that have a leader.
-    private func sample(_ topics: [MirrorInventory.Topic], inKeys: Bool) throws -> [TopicPartition: Range<
-        Int64
-    >] {
-        let (now, bounds) = (source.link.now, try bounds(of: topics))
-        let due = topics.filter { samples[$0.name]?.expiry ?? now <= now }
-        for topic in due {
-            var tags: Set<SchemaTag> =
-                samples[topic.name]?.tags.filter { log?.transfer.source.knows($0) == true } ?? []
-            for place in topic.places(in: topic.source).filter({ bounds[$0]?.isEmpty == false }).prefix(
-                Self.sampledPartitions)
-            {
-                let (start, end) = (bounds[place]!.lowerBound, bounds[place]!.upperBound)
-                // The last offset may be a transaction marker.
-                for offset in Set([start, start + (end - start) / 2, max(start, end - 2)]).sorted() {
-                    try report.tolerating("\(place) was not searched for schema ids") {
-                        try source.read(place, from: offset, bytesMax: 16 << 10) { chunk in
-                            tags.formUnion(try chunk.schemaTags(inKeys: inKeys))
-                            samples[topic.name] = (tags, now.adding(milliseconds: Self.sampleLifetimeMs))
-                        }
-                    }
-                }
+    /// Reads what is new in the source's registry.
+    /// - Returns: the target's ids.
+    private func refresh() throws -> Set<Int32> {
+        isSeparate = false
+        if isShared { return [] }
+        try load()
+        // The registry also serves users who may not see its topic.
+        if try target.metadata().topics[TopicName.schemas]?.error == .unknownTopicOrPartition { return [] }
+        return try target.retrying(gate.targetIDs)
+    }
+
+    private func load() throws {
+        let topic = try source.metadata().topics[TopicName.schemas]
+        // The source would log each denial.
+        if topic?.error == .topicAuthorizationFailed { source.scope = nil }
+        try readingRegistry { () -> Void? in
+            guard let topic, !topic.partitions.isEmpty else { return unload() }
+            let end = try source.offsets(of: [Self.place])[Self.place] ?? 0
+            if let loaded, loaded == (topic.id, end) { return () }
+            if let loaded, loaded.id != topic.id || loaded.end > end { unload() }
+            let start = try source.offsets(of: [Self.place], at: MirrorRequests.earliest)[Self.place] ?? 0
+            let next = min(end, max(start, loaded?.end ?? 0))
+            loaded = (topic.id, end)
+            do { return try source.read(Self.place, next..<end, gate.transfer.load) } catch {
+                // A record must not be applied twice.
+                unload()
+                throw error
             }
         }
-        return bounds
+    }
+
+    private func unload() {
+        if loaded.take() != nil { gate = SchemaGate(SchemaTransfer(to: target.retryingConnection)) }
+    }
+
+    /// Topics without schemas must move without access to `_schemas`.
+    private func readingRegistry<Value>(_ body: () throws -> Value?) throws -> Value? {
+        denial = nil
+        do { return try body() } catch let error as MirrorError where !error.isUnreachable {
+            report.notCopied("no schemas are copied: \(error.message)")
+            denial = error.message
+            return nil
+        }
     }
 }

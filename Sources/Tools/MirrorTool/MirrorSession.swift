@@ -14,9 +14,8 @@ final class MirrorSession {
     private let acls: MirrorACLs?
     private let schemas: MirrorSchemas?
     /// As of the last pass that could compare the schemas.
-    private var schemaOutcome: MirrorSchemas.Outcome = MirrorSchemas.Outcome()
+    private var schemaRefusals: [String: String] = [:]
     private let report: MirrorReport
-    private var isFollowing: Bool = false
     private var groupCount: Int = 0
 
     init(
@@ -49,7 +48,7 @@ final class MirrorSession {
         if problems.isEmpty {
             problems = try topics.create(inventory.topics.filter { $0.state == .new }, validateOnly: true)
         }
-        if problems.isEmpty, let refusals = try schemas?.copy(for: inventory, validateOnly: true).refusals {
+        if problems.isEmpty, let refusals = try schemas?.copy(for: inventory, validateOnly: true) {
             problems = inventory.topics.filter { $0.state == .new }.compactMap { refusals[$0.name] }
         }
         for problem in problems { link.host.write(error: "error: \(problem)") }
@@ -58,7 +57,6 @@ final class MirrorSession {
     }
 
     func follow(intervalMs: Int64) throws {
-        isFollowing = true
         while true {
             let start = link.now
             report.beginPass()
@@ -82,7 +80,7 @@ final class MirrorSession {
         let inventory = try copyTopics()
         try link.catchUp(every: intervalMs) { report.progress(link.copier, groupCount: groupCount) }
         report.problems(of: link.copier.copies)
-        try schemas?.copy(for: inventory).refusals.values.sorted().forEach(report.problem)
+        try schemas?.copy(for: inventory).values.sorted().forEach(report.problem)
         for topic in inventory.topics
         where report.problems.isEmpty && (topic.state == .new || topic.lacksPartitions) {
             report.problem("topic \(topic.name) was not copied completely; run the command again")
@@ -115,11 +113,11 @@ final class MirrorSession {
                 return inventory
             }
         }
-        let outcome = try reporting { try schemas?.copy(for: inventory) ?? schemaOutcome }
-        schemaOutcome = outcome ?? schemaOutcome
-        schemaOutcome.refusals.values.sorted().forEach(report.problem)
+        let outcome = try reporting { try schemas?.copy(for: inventory) ?? schemaRefusals }
+        schemaRefusals = outcome ?? schemaRefusals
+        schemaRefusals.values.sorted().forEach(report.problem)
         let missing = inventory.topics.filter { $0.state == .new }
-        let new = missing.filter { outcome != nil && schemaOutcome.refusals[$0.name] == nil }
+        let new = missing.filter { outcome != nil && schemaRefusals[$0.name] == nil }
         let problems = try topics.create(new, validateOnly: false)
         problems.forEach(report.problem)
         if try topics.addPartitions(to: inventory.topics) || new.count > problems.count {
@@ -133,11 +131,7 @@ final class MirrorSession {
     }
 
     private func copyRecords(of inventory: MirrorInventory) {
-        var mirrored = inventory.mirrored.filter { schemaOutcome.refusals[$0.name] == nil }
-        for index in mirrored.indices where isFollowing {
-            mirrored[index].writableEnds = schemaOutcome.ends[mirrored[index].name]
-        }
-        link.copy(mirrored + schemaOutcome.registry)
+        link.copy(inventory.mirrored.filter { schemaRefusals[$0.name] == nil } + (schemas?.registry ?? []))
     }
 
     private func copyGroups(isFinal: Bool) throws {

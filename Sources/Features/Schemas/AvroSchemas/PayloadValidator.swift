@@ -62,7 +62,7 @@ struct PayloadValidator {
     func validate(_ payload: UnsafeRawBufferPointer, budget: inout WorkBudget) throws(Violation) {
         var reader = BinaryReader(payload)
         try value(entries[0], &reader, &budget, depth: 0)
-        guard reader.remaining == 0 else { throw Violation("extra bytes after the value") }
+        guard reader.remaining == 0 else { throw .extraBytes }
     }
 
     /// Inlined so that only records, arrays and maps cost a call. Those calls take and return the reader by

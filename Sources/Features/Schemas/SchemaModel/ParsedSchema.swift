@@ -65,6 +65,9 @@ package struct Violation: Error, Equatable, CustomStringConvertible {
 
     package init(_ reason: String) { self.reason = reason }
 
+    /// The start of the payload matches, which is enough for most Avro deserializers.
+    package static let extraBytes: Violation = Violation("extra bytes after the value")
+
     package init(overLimit reason: String) { (self.reason, isOverLimit) = (reason, true) }
 
     package var description: String { "$\(path): \(reason)" }

@@ -3,7 +3,6 @@ import Client
 import Messages
 import SchemaClient
 import SchemaRegistry
-import Schemas
 import Vocabulary
 
 /// Brings back the schemas of a restored topic, each before the first record that names it.
@@ -11,12 +10,12 @@ final class RestoredSchemas {
     private let topic: String
     private let transfer: SchemaTransfer
     /// The point is another cluster's, so an id that its registry lacks may mean something else here.
-    private var checksUnknownIDs: Bool
-    private var tags: Set<SchemaTag> = []
+    private let checksUnknownIDs: Bool
+    private let gate: SchemaGate
 
     init(of topic: String, in point: RestorePoints.Point, _ points: RestorePoints, isForced: Bool) throws {
         (self.topic, transfer) = (topic, SchemaTransfer(to: points.connection, keepsLatest: true))
-        checksUnknownIDs = !points.isOwn
+        (checksUnknownIDs, gate) = (!points.isOwn, SchemaGate(transfer))
         let found: RestorePoints.Topic?
         do {
             found = try points.find(named: point.name, of: point.history, topic: TopicName.schemas).topics
@@ -40,13 +39,10 @@ final class RestoredSchemas {
         }
     }
 
-    private var versions: [RegistryExport.Version] {
-        transfer.source.versions(of: topic, tags: tags, isSample: false)
-    }
-
     /// Checks the subjects that are named after the topic. Changes nothing.
     func warnings(restoringAs name: String) throws -> [String] {
-        try copy(validateOnly: true)
+        let versions = transfer.source.versions(of: topic)
+        try explaining { try transfer.copy(versions, validateOnly: true) }
         guard name != topic, let version = versions.first(where: { !$0.isInDefaultContext }) else {
             return []
         }
@@ -56,36 +52,16 @@ final class RestoredSchemas {
     }
 
     func copy(for chunk: FetchedChunk) throws {
-        if checksUnknownIDs {
-            try requireUnknown(chunk.schemaTags(inKeys: false).filter { !transfer.source.knows($0) })
-        }
-        if transfer.source.isEmpty { return }
-        let new = try chunk.schemaTags().subtracting(tags).filter(transfer.source.knows)
-        if new.isEmpty { return }
-        tags.formUnion(new)
-        do { try copy(validateOnly: false) } catch {
-            tags.subtract(new)
-            throw error
+        if transfer.source.isEmpty, !checksUnknownIDs { return }
+        let marks = gate.unchecked(try chunk.schemaMarks(), of: topic)
+        if marks.isEmpty { return }
+        try explaining {
+            try gate.admit(marks, in: chunk, of: topic, targetIDs: checksUnknownIDs ? gate.targetIDs() : [])
         }
     }
 
-    private func requireUnknown(_ found: Set<SchemaTag>) throws {
-        for tag in found.subtracting(tags).sorted(by: { "\($0)" < "\($1)" }) where checksUnknownIDs {
-            if case .id = tag, try transfer.targetKnows(tag) {
-                throw Self.error(
-                    "the topic seems to use the schema id \(tag), and the restore point has no \(TopicName.schemas) record to compare it with"
-                )
-            }
-            tags.insert(tag)
-            // Only binary data has so many.
-            if tags.count > 10_000 { checksUnknownIDs = false }
-        }
-    }
-
-    private func copy(validateOnly: Bool) throws {
-        do { try transfer.copy(versions, validateOnly: validateOnly) } catch let failure
-            as SchemaTransfer.Failure
-        {
+    private func explaining(_ body: () throws -> Void) throws {
+        do { try body() } catch let failure as SchemaTransfer.Failure {
             guard case .refused(let reason) = failure else {
                 throw Self.error(
                     "the topic has schemas, and no broker of this cluster has schema.registry.listener")

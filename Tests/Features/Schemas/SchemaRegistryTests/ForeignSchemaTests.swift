@@ -67,11 +67,10 @@ struct ForeignSchemaTests {
         registry.register(
             "t-value", #"["null","A"]"#, json(#"{"references":[{"name":"A","subject":"a","version":1}]}"#))
         let export = RegistryExport(registry.state)
-        let versions = export.versions(of: "t", tags: [.id(5), .id(99)], isSample: true)
+        let versions = export.versions(of: "t", tags: [.id(5), .id(99)])
         #expect(
             versions.map(\.body["id"]) == [.int(4), .int(5)] && versions.map(\.isReferenced) == [true, false])
-        #expect(export.versions(of: "u", tags: [.id(3)], isSample: true).count == 2)
-        #expect(export.versions(of: "u", tags: [.id(3)], isSample: false).count == 1)
+        #expect(export.versions(of: "u", tags: [.id(3)]).count == 1)
 
         let (free, taken) = (TestRegistry(), TestRegistry())
         for version in versions + versions {

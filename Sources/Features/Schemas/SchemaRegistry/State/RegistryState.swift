@@ -51,6 +51,8 @@ package struct RegistryState: Sendable {
         return index < all.count && all[index].version == key.version ? all[index] : nil
     }
 
+    var idNumbers: Set<Int32> { Set(ids.keys.map(\.number)) }
+
     func uses(of id: SchemaID) -> [VersionKey] { ids[id] ?? [] }
     func schema(_ id: SchemaID) -> StoredSchema? { ids[id].flatMap { self[$0[0]]?.schema } }
     func ids(of guid: SchemaGUID) -> [SchemaID] { guids[guid] ?? [] }

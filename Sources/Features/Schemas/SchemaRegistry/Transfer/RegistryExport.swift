@@ -1,5 +1,6 @@
 import HashTreeCollections
 package import JSONValues
+package import SchemaModel
 package import Schemas
 package import Vocabulary
 
@@ -25,13 +26,10 @@ package struct RegistryExport {
 
     private let state: RegistryState
     private var byTopic: [String: [Subject]] = [:]
-    private let byRecordName: [Subject]
-    private let byTopicName: [Subject]
 
     package init(_ state: RegistryState) {
         let subjects = state.subjects(in: .global)
-        (self.state, byRecordName) = (state, subjects.filter { !$0.isKeyOrValue })
-        byTopicName = subjects.filter(\.isKeyOrValue)
+        self.state = state
         for subject in Set(subjects).union(state.configs.keys) {
             for topic in subject.topics {
                 byTopic[topic, default: []].append(contentsOf: [subject, state.resolvingAlias(subject)])
@@ -44,15 +42,19 @@ package struct RegistryExport {
     /// Binary data can look like a tag.
     package func knows(_ tag: SchemaTag) -> Bool { !uses(of: tag).isEmpty }
 
+    /// What a tag can mean. Nil for a schema that cannot be parsed, or whose rules may transform the payload.
+    package func readers(of tag: SchemaTag, _ cache: ParseCache) -> [(any ParsedSchema)?] {
+        uses(of: tag).compactMap { state[$0]?.schema }.map {
+            JSON.object($0.attachments)["ruleSet"]?["encodingRules"]?.items.isEmpty == false
+                ? nil : try? cache.parsed($0, in: state)
+        }
+    }
+
     /// The subjects that are named after the topic or have one of the tags, each after its references.
-    /// - Parameter isSample: other records may have other tags. If the topic has a type whose subject is a record name,
-    ///   it may then have any such type. The same holds for types of other topics, as in a dead-letter topic.
-    package func versions(of topic: String, tags: Set<SchemaTag>, isSample: Bool) -> [Version] {
+    package func versions(of topic: String, tags: Set<SchemaTag> = []) -> [Version] {
         let named = Set(byTopic[topic] ?? [])
         let others = tags.map { uses(of: $0).map(\.subject) }.filter { named.isDisjoint(with: $0) }.joined()
-        var subjects = named.union(others)
-        if isSample, others.contains(where: { !$0.isKeyOrValue }) { subjects.formUnion(byRecordName) }
-        if isSample, others.contains(where: \.isKeyOrValue) { subjects.formUnion(byTopicName) }
+        let subjects = named.union(others)
         return subjects.sorted().compactMap(config) + versions(of: subjects)
     }
 
