@@ -86,11 +86,13 @@ struct MirrorPromote: ParsableCommand {
             try MirrorCoverage(link, report: report).checkVisibility(
                 topics: filter, groups: groups?.filter)
             if !force {
-                try schemas?.copy(for: inventory, validateOnly: true).refusals.values.sorted().forEach(
+                try schemas?.copy(for: inventory, validateOnly: true).values.sorted().forEach(
                     report.problem)
             }
             try copyRecords(link, &inventory, filter, topics, comparison, report)
-            ends = link.copiedEnds
+            ends = link.copiedEnds.filter {
+                $0.key.topic != TopicName.schemas || filter.selects($0.key.topic)
+            }
             positions = try awaitQuiet(link, upTo: ends, filter, topics, groups, comparison, report)
             if let schemas { try copy(schemas, link, inventory, report) }
         } else if known.contains(where: \.isMirror) {
@@ -115,18 +117,7 @@ struct MirrorPromote: ParsableCommand {
             return mirrors.forEach { host.write(output: "would promote \($0.name)") }
         }
         link.copy([])
-        // A promoted registry issues the source's next ids until it has skipped them, so it comes last.
-        let target = MirrorCluster(link: link, side: .target)
-        try promote(mirrors.filter { $0.name != TopicName.schemas }, target)
-        try promote(mirrors.filter { $0.name == TopicName.schemas }, target)
-        if force || mirrors.contains(where: { $0.name == TopicName.schemas }) {
-            // The source skipped ids at its own promotion, perhaps from the same one.
-            let wasDemoted = mirrors.contains {
-                $0.name == TopicName.schemas && $0.targetConfigs[MirrorConfig.endOffsets] != nil
-            }
-            let skips = force && wasDemoted ? 10 + Int(host.randomNumber() % 90) : 1
-            try schemas?.skipIDs(times: skips, isForced: force)
-        }
+        try promote(mirrors, MirrorCluster(link: link, side: .target))
         guard link.hasSource else { return }
         try MirrorSettings(link, report: report).copy(
             groups: groups?.filter, positions: positions, topics: Set(known.map(\.name)))
@@ -169,13 +160,12 @@ struct MirrorPromote: ParsableCommand {
         _ schemas: MirrorSchemas, _ link: MirrorLink, _ inventory: MirrorInventory, _ report: MirrorReport
     ) throws {
         do {
-            try schemas.warnOfExternalSchemas(in: inventory)
-            let outcome = try schemas.copy(for: inventory)
-            outcome.refusals.values.sorted().forEach(report.problem)
-            link.copy(outcome.registry)
+            try schemas.copy(for: inventory).values.sorted().forEach(report.problem)
+            if report.problems.isEmpty || force { try schemas.checkSamples(of: inventory) }
+            link.copy(schemas.registry)
             try link.catchUp(every: 5000) {}
             report.problems(of: link.copier.copies)
-            if !outcome.registry.isEmpty {
+            if !schemas.registry.isEmpty {
                 report.warnOnce(
                     "\(TopicName.schemas) stays a mirror; register new schemas on the source and keep mirroring it, or promote it too"
                 )
@@ -290,7 +280,9 @@ struct MirrorPromote: ParsableCommand {
                     AdminRequests.alterTopicConfigs(
                         topic.name,
                         set: [(MirrorConfig.promoted, topic.targetConfigs[MirrorConfig.source]!.value)],
-                        delete: [MirrorConfig.source, MirrorConfig.demotion, MirrorConfig.endOffsets])
+                        // By that offset, the registry tells this promotion from the one before the demotion.
+                        delete: [MirrorConfig.source, MirrorConfig.demotion]
+                            + (topic.name == TopicName.schemas ? [] : [MirrorConfig.endOffsets]))
                 })
             // A producer does not retry a read-only topic's error.
             try target.awaitLeaders(of: batch, areMirrors: false)

@@ -19,6 +19,8 @@ package struct RegistryState: Sendable {
     private(set) var configs: TreeDictionary<Subject, JSON> = [:]
     private(set) var modes: TreeDictionary<Subject, String> = [:]
     private(set) var contexts: TreeSet<ExactText> = ["."]
+    /// The promotions and restores that have their `IDGap`.
+    private(set) var takeovers: TreeSet<ExactText> = []
 
     package init() {}
 
@@ -48,6 +50,8 @@ package struct RegistryState: Sendable {
         let index = all.partitionPoint { $0.version >= key.version }
         return index < all.count && all[index].version == key.version ? all[index] : nil
     }
+
+    var idNumbers: Set<Int32> { Set(ids.keys.map(\.number)) }
 
     func uses(of id: SchemaID) -> [VersionKey] { ids[id] ?? [] }
     func schema(_ id: SchemaID) -> StoredSchema? { ids[id].flatMap { self[$0[0]]?.schema } }
@@ -178,7 +182,10 @@ package struct RegistryState: Sendable {
             if value == nil { contexts.remove(scope.context) } else { contexts.insert(scope.context) }
         case .highestID(let scope):
             raiseHighestID(in: scope.context, to: value?["maxId"]?.int32)
-            guard let number = Int32(scope.name.text) else { return }
+            guard let number = Int32(scope.name.text) else {
+                if !scope.isContext { takeovers.insert(scope.name) }
+                return
+            }
             deletedGUIDs[SchemaID(context: scope.context, number: number)] = value?["guid"]?.string.flatMap(
                 SchemaGUID.init)
         case .deleteSubject(let subject):
