@@ -490,3 +490,16 @@ def test_a_point_does_not_promise_a_topic_that_was_tiered_during_its_uploads(sta
     result = needletail("cluster", "restore", "--from", f"file://{bucket}", "--bootstrap", address)
     is_reported = "t-0" in result.stderr or "not tiered" in result.stdout
     assert is_reported or restored.values("t") == {0: [b"value"]}
+
+
+def test_a_drill_whose_copy_is_removed_deletes_nothing_of_production(start, bucket, tmp_path):
+    fill(start(), TIERED, [b"value"]).stop()
+    copy = shutil.copytree(bucket, tmp_path / "copy" / bucket.name)
+    drill = start(at=tmp_path / "drill")
+    drill.tool("cluster", "restore", "--from", f"file://{copy}")
+    drill.tool("cluster", "restore", "--original-is-gone", "--force")
+    drill.stop()
+    shutil.rmtree(copy)
+    drill.start().tool("topic", "delete", "t")
+    wait_collection(drill)
+    assert holds(bucket, b"value") and point_files(bucket)

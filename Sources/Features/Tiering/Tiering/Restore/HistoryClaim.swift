@@ -34,6 +34,21 @@ struct HistoryClaim {
         steps.onRefusal(next).send(.put(key, []), at: source.url) { _ in next() }
     }
 
+    /// Objects that were moved have the holder's claim or lease with them. Others are another copy of the history,
+    /// which may be the one that its cluster uses.
+    /// - Parameter next: receives the key of the claim, if there are records without either.
+    func findMissing(then next: @escaping (String?) -> Void) {
+        let (layout, isOwn) = (BucketLayout(source.history), { (key: String) in key.hasSuffix("\(holder)") })
+        steps.list(prefix, at: source.url, where: isOwn) { claims in
+            guard claims.isEmpty else { return next(nil) }
+            steps.list(layout.leases, at: source.url, where: isOwn) { leases in
+                steps.send(.listDirectories(prefix: layout.topics), at: source.url) {
+                    next(leases.isEmpty && !$0.keys.isEmpty ? key : nil)
+                }
+            }
+        }
+    }
+
     /// Keeps the claim while the history has records, and then removes it.
     func renew(then next: @escaping (_ rival: String?) -> Void) {
         steps.send(.listDirectories(prefix: BucketLayout(source.history).topics), at: source.url) { topics in

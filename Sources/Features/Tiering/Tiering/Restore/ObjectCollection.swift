@@ -64,13 +64,10 @@ final class ObjectCollection {
             owned =
                 [RemoteSource(history: history, url: nil, point: nil)]
                 + found.remote.sources.filter(\.isOwned).map(loop.remote.storage.located)
-            inSequence(owned.dropFirst(), dropIfRetired) { [self] in
-                inSequence(owned.dropFirst(), dropIfShared) { [self] in
-                    inSequence(owned.dropFirst(), dropIfRetained) { [self] in
-                        inSequence(owned[...], readPoints) { [self] in
-                            inSequence(owned[...], findPartitions, then: sweepPartitions)
-                        }
-                    }
+            let checks = [dropIfRetired, dropIfAnotherCopy, dropIfShared, dropIfRetained]
+            inSequence(checks[...], { [self] in inSequence(owned.dropFirst(), $0, then: $1) }) { [self] in
+                inSequence(owned[...], readPoints) { [self] in
+                    inSequence(owned[...], findPartitions, then: sweepPartitions)
                 }
             }
         }
@@ -111,6 +108,21 @@ final class ObjectCollection {
 
     private func claim(on source: RemoteSource) -> HistoryClaim {
         HistoryClaim(on: source, by: history, sources: image.remote.sources, steps)
+    }
+
+    private func dropIfAnotherCopy(_ source: RemoteSource, then next: @escaping () -> Void) {
+        guard owned.contains(source), source.url != image.remote.source(source.history)?.url else {
+            return next()
+        }
+        claim(on: source).findMissing { [self] key in
+            if let key, let index = owned.firstIndex(of: source) {
+                owned.removeSubrange(1...index)
+                let reason =
+                    "the original's objects at \(source.url ?? loop.remoteSettings.url) are not the copy that this cluster took over; if no other cluster uses them, create the empty object \(key) there"
+                skipReason = .store(ObjectError(.refused, reason))
+            }
+            next()
+        }
     }
 
     private func dropIfShared(_ source: RemoteSource, then next: @escaping () -> Void) {
