@@ -503,3 +503,15 @@ def test_a_drill_whose_copy_is_removed_deletes_nothing_of_production(start, buck
     drill.start().tool("topic", "delete", "t")
     wait_collection(drill)
     assert holds(bucket, b"value") and point_files(bucket)
+
+
+def test_a_recovered_cluster_notices_that_its_bucket_is_lost(start, bucket):
+    cluster = fill(start(), BACKED_UP, [b"value"])
+    cluster.stop()
+    assert recover(cluster.servers[0]).returncode == 0
+    shutil.rmtree(bucket)
+    bucket.mkdir()
+    cluster.start()
+    eventually(lambda: "reset-bucket" in cluster.tool("cluster", "status", code=None), 15, every=0.5)
+    cluster.tool("cluster", "reset-bucket", "--yes")
+    eventually(lambda: holds(bucket, b"value"), 30)

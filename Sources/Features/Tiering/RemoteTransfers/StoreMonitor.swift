@@ -1,5 +1,5 @@
 import BrokerRuntime
-import Metadata
+package import Metadata
 package import Ports
 import RemoteLog
 import RemoteReads
@@ -56,6 +56,27 @@ package final class StoreMonitor {
             for waiter in exchange(&waiting, with: []) { waiter(error) }
         }
         guard marker == nil, loop.image.history != nil else { return verify(finish) }
+        guard let inherited = Self.inheritedPrefix(in: loop.image) else { return writeMarker(finish) }
+        loop.remote.send(.listDirectories(prefix: inherited)) { [unowned self] result in
+            switch result {
+            case .failure(let error): finish(record(error))
+            case .success(let topics) where topics.keys.isEmpty:
+                let reason = "\(loop.remoteSettings.url) lacks the cluster's objects in \(inherited)"
+                finish(record(ObjectError(.notFound, reason)))
+            case .success: writeMarker(finish)
+            }
+        }
+    }
+
+    /// A recovered cluster has no marker yet. It recognises its store by the objects below this prefix.
+    package static func inheritedPrefix(in image: ClusterImage) -> String? {
+        let used = Set(
+            image.remote.uploadedPartitions.compactMap { image.remote[$0]?.manifest?.name.history })
+        let source = image.remote.sources.last { $0.url == nil && used.contains($0.history) }
+        return source.map { BucketLayout($0.history).topics }
+    }
+
+    private func writeMarker(_ finish: @escaping Completion) {
         let id = proposal ?? random.next()
         proposal = id
         loop.remote.send(.put(layout.marker(id), [])) { [unowned self] result in

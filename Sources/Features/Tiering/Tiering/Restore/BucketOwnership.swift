@@ -137,7 +137,11 @@ package struct BucketOwnership {
             return log.start < log.restoredEnd && remote.source(manifest.name.history)?.url == nil
         }
         guard !force, let url = remote.sources.last(where: { $0.url != nil })?.url, !restored.isEmpty else {
-            return submit(.resetStore(marker))
+            if isDryRun || remote.schedule.marker != nil { return submit(.resetStore(marker)) }
+            // A reset names the marker that it replaces.
+            return controller.submit(.remote(.markStore(marker))) {
+                $0.error == nil ? submit(.resetStore(marker)) : completion($0.error)
+            }
         }
         let names = Set(restored.compactMap { loop.image.topic($0.topic)?.name }).sorted()
         completion(
@@ -149,6 +153,15 @@ package struct BucketOwnership {
 
     /// Gives up what was uploaded to a store that is lost. The leaders then upload their local logs.
     package func resetStore(force: Bool) {
+        if loop.remoteSettings.isEnabled, loop.image.remote.schedule.marker == nil,
+            let inherited = StoreMonitor.inheritedPrefix(in: loop.image)
+        {
+            return steps.send(.listDirectories(prefix: inherited)) {
+                if $0.keys.isEmpty { return reset(0, force: force) }
+                let reason = "The bucket is not lost: broker \(loop.nodeID) finds the cluster's objects."
+                completion(MetadataError(.policyViolation, reason))
+            }
+        }
         guard loop.remoteSettings.isEnabled, let marker = loop.image.remote.schedule.marker,
             let history = loop.image.history
         else {
