@@ -515,3 +515,16 @@ def test_a_recovered_cluster_notices_that_its_bucket_is_lost(start, bucket):
     eventually(lambda: "reset-bucket" in cluster.tool("cluster", "status", code=None), 15, every=0.5)
     cluster.tool("cluster", "reset-bucket", "--yes")
     eventually(lambda: holds(bucket, b"value"), 30)
+
+
+def test_no_record_is_evicted_while_the_bucket_is_missing(start, bucket):
+    cluster = fill(start(), BACKED_UP, [b"value"])
+    cluster.stop()
+    shutil.rmtree(bucket)
+    bucket.mkdir()
+    cluster.start()
+    eventually(lambda: "reset-bucket" in cluster.tool("cluster", "status", code=None), 15, every=0.5)
+    cluster.tool("topic", "alter", "t", "--config", "local.retention.ms=1")
+    time.sleep(2)
+    cluster.tool("cluster", "reset-bucket", "--yes")
+    assert cluster.values("t") == {0: [b"value"]}

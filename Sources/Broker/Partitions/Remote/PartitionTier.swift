@@ -37,6 +37,9 @@ package struct PartitionTier {
         partition.standing.withLock { $0.tier.holdsCompaction = holds }
     }
 
+    /// While the bucket may be lost, the local records may be the only copy.
+    package func holdEviction(_ holds: Bool) { partition.standing.withLock { $0.tier.holdsEviction = holds } }
+
     /// Whether the leader epoch of the last upload proves that the local records up to it are the committed ones.
     package var matchesUploads: Bool {
         guard let manifest = log?.manifest, let history = partition.reader?.history else { return false }
@@ -76,7 +79,8 @@ package struct PartitionTier {
                 ? highWatermark : min(state.log?.evictableEnd ?? 0, highWatermark)
             let end = try log.evictionEnd(now: time, latestTime: latestTime, upTo: limit)
             return (
-                max(deleted, end), try log.evictionEnd(now: time, latestTime: latestTime, upTo: highWatermark)
+                state.holdsEviction ? deleted : max(deleted, end),
+                try log.evictionEnd(now: time, latestTime: latestTime, upTo: highWatermark)
             )
         }
     }

@@ -18,6 +18,7 @@ package struct TierState {
     /// The replica was elected, and leads once it has what the bucket has.
     package var isRestoring: Bool = false
     var holdsCompaction: Bool = false
+    var holdsEviction: Bool = false
 
     var isUsed: Bool { box != nil }
 

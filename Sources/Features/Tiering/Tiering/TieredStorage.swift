@@ -27,6 +27,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
     private let leases: LeaseKeeper
     private var nextCheck: Instant = Instant(nanoseconds: 0)
     private var enabledAt: Timestamp?
+    private var holdsEviction: Bool = false
 
     init(
         loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, roles: ReplicaRoles,
@@ -56,6 +57,12 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
         cut.advance()
         guard loop.remoteSettings.isConfigured, loop.phase == .serving else { return }
         if isRunning {
+            if holdsEviction == store.isVerified {
+                holdsEviction.toggle()
+                for partition in loop.upkeep.partitions(where: { _ in true }) {
+                    partition.tier.holdEviction(holdsEviction)
+                }
+            }
             if loop.now >= nextCheck { check() }
             writer.advance()
         }
@@ -147,6 +154,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
         for topic in topics.all.values.filter({ $0.config.log.tiering != nil }).sorted(by: { $0.id < $1.id })
         {
             for case let partition? in topic.partitions {
+                partition.tier.holdEviction(holdsEviction)
                 if partition.tier.needsTrim { loop.upkeep.requestRetention(in: partition) }
                 if topic.config.log.tiering?.downloads == true { downloading.append(partition) }
                 guard partition.isLed else { continue }
