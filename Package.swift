@@ -206,7 +206,7 @@ let tests: [Module] = [
     Module("Cluster/ConsensusTests", data: "Transcripts", uses: "Consensus Vocabulary"),
     Module("Cluster/CoordinationTests", data: "Golden", uses: "Coordination HashTreeCollections Vocabulary"),
     Module("Cluster/MetadataTests", uses: "Assembly Configuration Controller CoreProperties HashTreeCollections Metadata PlacementAdmin Vocabulary"),
-    Module("Broker/BrokerTests", uses: "AdminAPIs Assembly Authentication BrokerCore BrokerRuntime Client ClusterAPIs CommitLog Configuration Consensus Coordination CoordinatorRuntime Coordinators Cryptography GroupAPIs HashTreeCollections HealthChecks LinkMonitoring LogMaintenance MessageTestSupport Messages Metadata MetadataLog Partitions Peers Ports Principals ProduceFetch Quorum Records RemoteLog Replicas Replication Requests ShareAPIs Shares SimulatedDisk TransactionAPIs Vocabulary Wire Znodes ZooKeeper"),
+    Module("Broker/BrokerTests", uses: "AdminAPIs Assembly Authentication BrokerCore BrokerRuntime Client ClusterAPIs CommitLog Configuration Consensus Coordination CoordinatorRuntime Coordinators Cryptography GroupAPIs HashTreeCollections HealthChecks LinkMonitoring LogMaintenance MessageTestSupport Messages Metadata MetadataLog Partitions Peers Ports Principals ProduceFetch Quorum Records RemoteLog Replicas Replication Requests ShareAPIs Shares SimulatedDisk Tiering TransactionAPIs Vocabulary Wire ZnodeArchive Znodes ZooKeeper"),
     Module("Features/Groups/GroupsTests", uses: "Coordinators Groups Messages Metadata Vocabulary Wire"),
     Module("Features/Queues/SharesTests", uses: "Coordinators Messages Metadata Shares Vocabulary"),
     Module("Features/Schemas/AvroSchemasTests", uses: "AvroSchemas SchemaModel Vocabulary"),

@@ -35,6 +35,18 @@ package struct RestorePlan {
     ) throws {
         let (point, expired) = (stored.point, stored.topicsWithExpiredRecords(at: now))
         var image = stored.image
+        // A resumed restore keeps the configs of the topics that it has created, and so its earlier choice.
+        let created = image.topicsByName.filter {
+            target.image.remote.schedule.restoring == stored.history && target.image.topic($0.id) != nil
+        }.map(\.name)
+        for resource in created.map({ ConfigResource.topic($0) }) {
+            for (name, value) in target.image.config(resource) {
+                image.replay(.configSet(resource, name: name, value: value), at: image.lastOffset + 1)
+            }
+        }
+        let expiredNames = Set(expired)
+        let keepsExpired =
+            keepsExpired || expired.contains { image.config(.topic($0))["retention.ms"] == "-1" }
         for name in expired where keepsExpired {
             image.replay(
                 .configSet(.topic(name), name: "retention.ms", value: "-1"), at: image.lastOffset + 1)
@@ -77,7 +89,10 @@ package struct RestorePlan {
         }
         // Coordinators drop the positions in topics that do not exist yet.
         let all = image.topicsByName.filter { $0.name != TopicName.transactionState }
-        for topic in all.filter({ !$0.isInternal }) + all.filter(\.isInternal).reversed() {
+        // Those with expired records go first, so that they show that choice after an interruption.
+        let first = all.filter { expiredNames.contains($0.name) }
+        let others = all.filter { !$0.isInternal && !expiredNames.contains($0.name) }
+        for topic in first + others + all.filter(\.isInternal).reversed() {
             add(topic, of: image, pinned: pinned, brokerCount: target.image.brokers.count)
         }
         steps.append([])
