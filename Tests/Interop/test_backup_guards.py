@@ -490,3 +490,41 @@ def test_a_point_does_not_promise_a_topic_that_was_tiered_during_its_uploads(sta
     result = needletail("cluster", "restore", "--from", f"file://{bucket}", "--bootstrap", address)
     is_reported = "t-0" in result.stderr or "not tiered" in result.stdout
     assert is_reported or restored.values("t") == {0: [b"value"]}
+
+
+def test_a_drill_whose_copy_is_removed_deletes_nothing_of_production(start, bucket, tmp_path):
+    fill(start(), TIERED, [b"value"]).stop()
+    copy = shutil.copytree(bucket, tmp_path / "copy" / bucket.name)
+    drill = start(at=tmp_path / "drill")
+    drill.tool("cluster", "restore", "--from", f"file://{copy}")
+    drill.tool("cluster", "restore", "--original-is-gone", "--force")
+    drill.stop()
+    shutil.rmtree(copy)
+    drill.start().tool("topic", "delete", "t")
+    wait_collection(drill)
+    assert holds(bucket, b"value") and point_files(bucket)
+
+
+def test_a_recovered_cluster_notices_that_its_bucket_is_lost(start, bucket):
+    cluster = fill(start(), BACKED_UP, [b"value"])
+    cluster.stop()
+    assert recover(cluster.servers[0]).returncode == 0
+    shutil.rmtree(bucket)
+    bucket.mkdir()
+    cluster.start()
+    eventually(lambda: "reset-bucket" in cluster.tool("cluster", "status", code=None), 15, every=0.5)
+    cluster.tool("cluster", "reset-bucket", "--yes")
+    eventually(lambda: holds(bucket, b"value"), 30)
+
+
+def test_no_record_is_evicted_while_the_bucket_is_missing(start, bucket):
+    cluster = fill(start(), BACKED_UP, [b"value"])
+    cluster.stop()
+    shutil.rmtree(bucket)
+    bucket.mkdir()
+    cluster.start()
+    eventually(lambda: "reset-bucket" in cluster.tool("cluster", "status", code=None), 15, every=0.5)
+    cluster.tool("topic", "alter", "t", "--config", "local.retention.ms=1")
+    time.sleep(2)
+    cluster.tool("cluster", "reset-bucket", "--yes")
+    assert cluster.values("t") == {0: [b"value"]}
