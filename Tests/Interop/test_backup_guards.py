@@ -449,7 +449,6 @@ def test_a_trial_restore_deletes_no_uploads_of_a_recovered_cluster(start, bucket
     cluster.stop()
     cluster.servers[0].properties[INTERVAL] = 1000
     assert recover(cluster.servers[0]).returncode == 0
-    wait_restore_point(cluster.start())
     trial = start(at=tmp_path / "trial")
     trial.tool("cluster", "restore", "--from", f"file://{bucket}", f"--history={history}")
     trial.tool("cluster", "restore", "--original-is-gone", "--force")

@@ -101,7 +101,10 @@ package struct QuorumRecovery {
     /// Takes effect when the snapshot gets its name. After a failure it can be run again.
     /// - Parameter newer: see `BucketCatchUp`.
     @_optimize(none)
-    package func apply(adding newer: [MetadataRecord] = [], using random: inout some RandomNumberGenerator)
+    package func apply(
+        adding newer: [MetadataRecord] = [], as history: UUID128? = nil,
+        using random: inout some RandomNumberGenerator
+    )
         throws(StartError)
     {
         let id = SnapshotID(
@@ -109,7 +112,8 @@ package struct QuorumRecovery {
         let header = SnapshotFile.Header(
             id: id, timestamp: now, voters: PlacedVoterSet(offset: id.end + -1, voters: VoterSet([voter])))
         var sections = SnapshotSections(
-            header, loss.image(historyID: UUID128(using: &random), adding: newer), stored.state.coordination)
+            header, loss.image(historyID: history ?? UUID128(using: &random), adding: newer),
+            stored.state.coordination)
         var bytes: [UInt8] = []
         while let section = sections.next() { bytes += section }
         do throws(DiskError) {

@@ -15,6 +15,7 @@ import Vocabulary
 package struct OfflineRecovery {
     private let disk: PosixDisk
     private let recovery: QuorumRecovery
+    private let bucket: StoreSettings?
     /// Old voters that accept connections. They are too few to form a quorum without this broker.
     package let reachableVoters: [QuorumVoter]
 
@@ -41,7 +42,8 @@ package struct OfflineRecovery {
             config: config, disk: disk, survivors: survivors.map { BrokerID($0) },
             now: SystemClock.timestamp())
         reachableVoters = try Self.requireLostMajority(recovery.plan)
-        catchUp = try Self.catchUp(recovery.image, with: ignoresBucket ? nil : settings.objectStore)
+        bucket = ignoresBucket ? nil : settings.objectStore
+        catchUp = try Self.catchUp(recovery.image, with: bucket)
     }
 
     private static func catchUp(_ image: ClusterImage, with settings: StoreSettings?) throws(StartError)
@@ -68,7 +70,19 @@ package struct OfflineRecovery {
     package func apply() throws(StartError) {
         _ = try Self.requireLostMajority(plan)
         var generator = SystemRandomNumberGenerator()
-        try recovery.apply(adding: catchUp.records, using: &generator)
+        let history = UUID128(using: &generator)
+        try claimObjects(for: history)
+        try recovery.apply(adding: catchUp.records, as: history, using: &generator)
+    }
+
+    private func claimObjects(for history: UUID128) throws(StartError) {
+        guard let bucket, let claim = BucketCatchUp.claim(on: recovery.image, by: history) else { return }
+        let store = PooledObjectStore(bucket)
+        defer { store.stop() }
+        do { _ = try store.run(ObjectRequest(claim)) } catch {
+            throw StartError(
+                "Cannot write to the bucket (\(error)). Give this command the broker's access to it.")
+        }
     }
 
     private static func lock(_ path: String) throws(StartError) -> PosixDisk {

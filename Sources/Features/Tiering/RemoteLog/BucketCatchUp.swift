@@ -80,6 +80,14 @@ package struct BucketCatchUp {
         ).sorted()
     }
 
+    /// Keeps other clusters from deleting the old history's objects. Nil if it has none.
+    package static func claim(on image: ClusterImage, by holder: UUID128) -> ObjectRequest.Operation? {
+        guard let history = image.history, image.remote.hasLogs || image.remote.schedule.marker != nil else {
+            return nil
+        }
+        return .put(BucketLayout(history.id).claims + "\(holder)", [])
+    }
+
     /// The survivor's older retention and cleanup policy could delete what the point has kept.
     private static func retentionChanges(from old: ClusterImage, to new: ClusterImage) -> [MetadataRecord] {
         let topics = old.topicsByName.filter { new.topic($0.id) != nil }.map { ConfigResource.topic($0.name) }
