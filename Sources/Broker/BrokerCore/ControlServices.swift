@@ -129,11 +129,11 @@ package final class ControlServices: LoopService {
         }
     }
 
-    package var nextWake: Instant? { loop.upkeep.nextTick }
+    package var nextWake: Instant? { loop.schedule.nextTick }
 
     /// The periodic maintenance of disks and logs.
     package func advance() {
-        guard loop.now >= loop.upkeep.nextTick else { return }
+        guard loop.now >= loop.schedule.nextTick else { return }
         disks.tick()
         tails.tick()
         closedLogs.tick()
@@ -152,21 +152,21 @@ package final class ControlServices: LoopService {
     }
 
     func publishMetrics() {
-        let upkeep = loop.upkeep
+        let schedule = loop.schedule
         var counters = ControlCounters()
         (counters.topics, counters.partitions, counters.offlinePartitions) = (
-            topics.all.count, upkeep.count, upkeep.offlineCount
+            topics.all.count, schedule.count, schedule.offlineCount
         )
         (counters.logBytes, counters.segments, counters.logVisits) = (
-            upkeep.logBytes, upkeep.segments, upkeep.visits
+            schedule.logBytes, schedule.segments, schedule.visits
         )
         counters.tailBytes = loop.directories.first?.disk.tails.budget.usedBytes ?? 0
-        counters.closedLogs = upkeep.closedCount
+        counters.closedLogs = schedule.closedCount
         counters.metadataOffset = loop.imageOffset.value
         (counters.health, counters.changes) = (health.measure(), health.changes)
         counters.compactionBlocked = cleaner.blockedCount
-        counters.replicaLagMax = upkeep.replicaLagMax
-        counters.longestTransactionMs = upkeep.longestTransactionMs(now: loop.now)
+        counters.replicaLagMax = schedule.replicaLagMax
+        counters.longestTransactionMs = schedule.longestTransactionMs(now: loop.now)
         (counters.batchesMended, counters.batchesLost) = (scrubber.repairedCount, scrubber.lostCount)
         loop.broker.metrics.publish(counters)
     }

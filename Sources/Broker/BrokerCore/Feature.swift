@@ -21,7 +21,7 @@ package protocol Feature: Sendable {
     func start(on services: ControlServices)
     /// Called on another thread, at each scrape of `/metrics`.
     func addMetrics(to page: inout MetricsPage, now: Moment)
-    /// What `cluster status` reports for this broker.
+    /// What `cluster status` reports for this broker. Any problem makes that command fail.
     func problems(on loop: LoopEnvironment) -> [StatusProblem]
 }
 

@@ -91,7 +91,7 @@ struct MetadataApplier {
         services.loader.load()
         loop.phase = .fenced
         services.disks.measureSpaceNow()
-        for partition in loop.upkeep.partitions(where: { $0.reader?.isClosed != true }) {
+        for partition in loop.schedule.partitions(where: { $0.reader?.isClosed != true }) {
             services.cleaner.logOpened(partition)
             // Recovered records are committed once they are durable.
             services.syncer.sync(partition)

@@ -33,15 +33,15 @@ package final class LogMaintenance {
         if permit.partition.tier.isTiered {
             loop.remoteTier?.trim(permit.partition, to: permit.end)
         } else {
-            loop.upkeep.permitRetention(in: permit.partition, upTo: permit.end)
+            loop.schedule.permitRetention(in: permit.partition, upTo: permit.end)
         }
     }
 
     package func tick() {
-        let (directories, upkeep) = (loop.directories, loop.upkeep)
-        for order in upkeep.tick(directories.map { $0.disk.changes.take() }, now: loop.turn.now) {
-            let round = UpkeepRound(
-                order, directories[order.directory].checkpoints, lagMaxMs: upkeep.lagMaxMs,
+        let (directories, schedule) = (loop.directories, loop.schedule)
+        for order in schedule.tick(directories.map { $0.disk.changes.take() }, now: loop.turn.now) {
+            let round = MaintenanceRound(
+                order, directories[order.directory].checkpoints, lagMaxMs: schedule.lagMaxMs,
                 fenced: loop.image.brokersByID.filter(\.isFenced).map(\.id),
                 hasShareGroups: loop.image.metadataVersion >= .healthReports
                     && loop.image.topicIDs[TopicName.shareGroupState] != nil, now: loop.turn.now
@@ -58,7 +58,7 @@ package final class LogMaintenance {
         provisioner.removeDueDirectories()
     }
 
-    private func finish(_ round: UpkeepRound) {
+    private func finish(_ round: MaintenanceRound) {
         for sync in round.syncs { loop.turn.emit(.sync(sync)) }
         for proposal in round.proposals { isr.add(proposal) }
         for (partition, loops) in round.advanced { loop.wake(loops, for: partition) }
@@ -84,7 +84,7 @@ package final class LogMaintenance {
                 partition.id.logFields)
         }
         if !round.expiries.isEmpty { loop.post(Mail(RetentionCheck(round.expiries), to: LoopID(0))) }
-        loop.upkeep.ended(round, now: loop.turn.now)
+        loop.schedule.ended(round, now: loop.turn.now)
         for error in round.failures { disks.failed(loop.directories[round.order.directory].disk, error) }
         roundEnded()
     }

@@ -152,7 +152,7 @@ package struct BrokerLifecycle {
         for (index, entry) in loop.directories.enumerated() {
             // Logs that were never opened still need the recovery that they needed at the start.
             closed.append(([], loop.phase != .registering || entry.directory?.wasClean == true))
-            let open = loop.upkeep.partitions(in: index).compactMap { partition in
+            let open = loop.schedule.partitions(in: index).compactMap { partition in
                 let (loops, log, idle) = partition.shutDown()
                 if let marks = idle?.marks(highWatermark: partition.highWatermark) {
                     closed[index].logs.append((partition.id, partition.topicID, marks))

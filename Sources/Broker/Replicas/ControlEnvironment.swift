@@ -37,7 +37,7 @@ package final class ControlEnvironment {
     package var deletionGuards: [(String, ClusterImage) -> InternalTopic?] = []
     package let directories: LogDirectories
     /// The local replicas, and when each is due for maintenance.
-    package let upkeep: Upkeep
+    package let schedule: MaintenanceSchedule
     /// The committed metadata that this broker has received.
     package var image: ClusterImage = ClusterImage()
     /// The offset after the image's last record.
@@ -57,7 +57,7 @@ package final class ControlEnvironment {
         self.directories = LogDirectories(directories)
         configs = TopicConfigs(
             broker.config.effective(in: image))
-        upkeep = Upkeep(directories: directories.count, configs, now: now)
+        schedule = MaintenanceSchedule(directories: directories.count, configs, now: now)
     }
 
     package var now: Instant { turn.now.instant }
@@ -69,7 +69,7 @@ package final class ControlEnvironment {
     /// Applies the image's broker configuration.
     package func reconfigure() {
         configs = TopicConfigs(effectiveConfigs, topicResolvers)
-        upkeep.configure(configs, now: turn.now)
+        schedule.configure(configs, now: turn.now)
         let throttles = broker.throttles
         throttles.leader.limit(to: configs[ReplicationProperties.leaderReplicationThrottledRate])
         throttles.follower.limit(

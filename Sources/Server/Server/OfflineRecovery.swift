@@ -1,28 +1,23 @@
 package import BrokerRuntime
 import Glibc
 import Host
-import Metadata
+package import Metadata
 package import MetadataLog
-import ObjectStores
 import Platform
 import Ports
-package import RemoteLog
 import Synchronization
-import Vocabulary
+package import Vocabulary
 
 /// Runs `QuorumRecovery` on a stopped broker. The first log directory stays locked while this value lives, so
 /// the broker cannot start between the plan and its application.
 package struct OfflineRecovery {
     private let disk: PosixDisk
     private let recovery: QuorumRecovery
-    private let bucket: StoreSettings?
     /// Old voters that accept connections. They are too few to form a quorum without this broker.
     package let reachableVoters: [QuorumVoter]
 
-    package let catchUp: BucketCatchUp
-
-    /// Reads the metadata log and the bucket, and probes the old voters. Changes no data.
-    package init(_ settings: BrokerSettings, survivors: [Int32] = [], ignoresBucket: Bool = false)
+    /// Reads the metadata log, and probes the old voters. Changes no data.
+    package init(_ settings: BrokerSettings, survivors: [Int32] = [])
         throws(StartError)
     {
         var settings = settings
@@ -42,47 +37,20 @@ package struct OfflineRecovery {
             config: config, disk: disk, survivors: survivors.map { BrokerID($0) },
             now: SystemClock.timestamp())
         reachableVoters = try Self.requireLostMajority(recovery.plan)
-        bucket = ignoresBucket ? nil : settings.objectStore
-        catchUp = try Self.catchUp(recovery.image, with: bucket)
     }
 
-    private static func catchUp(_ image: ClusterImage, with settings: StoreSettings?) throws(StartError)
-        -> BucketCatchUp
-    {
-        guard let settings, image.metadataVersion >= .tieredStorage else { return BucketCatchUp() }
-        let store = PooledObjectStore(settings)
-        defer { store.stop() }
-        do {
-            return try BucketCatchUp(image) { operation throws(ObjectError) in
-                try store.run(ObjectRequest(operation))
-            }
-        } catch {
-            throw StartError(
-                "Cannot read the newest restore point (\(error)). Without it, the remote records of tiered topics may become unreadable. "
-                    + "Give this command the broker's access to the bucket, or add --ignore-bucket if that is lost."
-            )
-        }
-    }
-
+    package var image: ClusterImage { recovery.image }
     package var plan: QuorumRecovery.Plan { recovery.plan }
 
     /// Probes the old voters again, since they may have returned while the operator read the plan.
-    package func apply() throws(StartError) {
+    /// - Parameter prepare: receives the id of the new history, and returns records to add to the metadata.
+    package func apply(prepare: (UUID128) throws(StartError) -> [MetadataRecord] = { _ in [] })
+        throws(StartError)
+    {
         _ = try Self.requireLostMajority(plan)
         var generator = SystemRandomNumberGenerator()
         let history = UUID128(using: &generator)
-        try claimObjects(for: history)
-        try recovery.apply(adding: catchUp.records, as: history, using: &generator)
-    }
-
-    private func claimObjects(for history: UUID128) throws(StartError) {
-        guard let bucket, let claim = BucketCatchUp.claim(on: recovery.image, by: history) else { return }
-        let store = PooledObjectStore(bucket)
-        defer { store.stop() }
-        do { _ = try store.run(ObjectRequest(claim)) } catch {
-            throw StartError(
-                "Cannot write to the bucket (\(error)). Give this command the broker's access to it.")
-        }
+        try recovery.apply(adding: prepare(history), as: history, using: &generator)
     }
 
     private static func lock(_ path: String) throws(StartError) -> PosixDisk {

@@ -13,7 +13,8 @@ import Testing
 private struct PulseFeature: Feature {
     private struct Pulse: LoopMessage {}
 
-    static let intervalMs = Setting<Int64>("pulse.interval.ms", 1000, in: .atLeast(1), "Time between pulses.")
+    static let intervalMs = Setting<Int64>(
+        "pulse.interval.ms", 1000, in: .atLeast(1), reach: .clusterWide, "Time between pulses.")
     static var properties: [ConfigDefinition] { [intervalMs.definition] }
 
     let count = SharedCounter()
@@ -24,10 +25,12 @@ private struct PulseFeature: Feature {
         services.loop.registry.mailboxes.open(Pulse.self) { _ in count.add(1) }
     }
 
-    func start(on services: ControlServices) {
-        services.loop.after(ms: services.loop.configs[Self.intervalMs]) { [unowned services] in
-            services.loop.post(Mail(Pulse(), to: LoopID(0)))
-            start(on: services)
+    func start(on services: ControlServices) { schedule(on: services.loop) }
+
+    private func schedule(on loop: ControlEnvironment) {
+        loop.after(ms: loop.configs[Self.intervalMs]) { [unowned loop] in
+            loop.post(Mail(Pulse(), to: LoopID(0)))
+            schedule(on: loop)
         }
     }
 

@@ -5,6 +5,7 @@ import Vocabulary
 import Wire
 
 @testable import Assembly
+@testable import BrokerCore
 @testable import BrokerRuntime
 @testable import Partitions
 

@@ -3,6 +3,7 @@ import Testing
 import Vocabulary
 
 @testable import Assembly
+@testable import BrokerCore
 @testable import BrokerRuntime
 @testable import Partitions
 @testable import ProduceFetch

@@ -8,7 +8,7 @@ import Metadata
 enum ConfigurationPage {
     /// A broker property belongs to the theme with the longest matching prefix, unless it is a topic default.
     private static let themes: [(name: String, prefixes: [String])] = [
-        ("identity", ["node.id", "broker.id", "broker.rack", "cluster.id", "process.roles"]),
+        ("general", ["node.id", "broker.id", "broker.rack", "cluster.id", "process.roles"]),
         (
             "network",
             [
@@ -58,9 +58,9 @@ enum ConfigurationPage {
         catalogue.names.compactMap { catalogue[$0] }.filter { $0.effect != .later }
     }
 
-    private static func theme(of name: String) -> String? {
+    private static func theme(of name: String) -> String {
         if topicDefaults.contains(name) { return "topic-defaults" }
-        var best: (name: String?, length: Int) = (nil, 0)
+        var best: (name: String, length: Int) = ("general", 0)
         for theme in themes {
             for prefix in theme.prefixes where name.hasPrefix(prefix) && prefix.count > best.length {
                 best = (theme.name, prefix.count)

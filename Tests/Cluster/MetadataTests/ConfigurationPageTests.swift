@@ -5,7 +5,7 @@ import Metadata
 import Testing
 
 struct ConfigurationPageTests {
-    private let root = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath().deletingLastPathComponent()
+    private let root = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
         .deletingLastPathComponent()
 
@@ -28,7 +28,7 @@ struct ConfigurationPageTests {
 
     @Test func `every broker property with an effect has a row`() {
         let missing = Set(ConfigurationPage.effective(in: .broker).map(\.name)).subtracting(rows("broker-"))
-        #expect(missing.isEmpty, "Add a prefix to ConfigurationPage.themes.")
+        #expect(missing.isEmpty)
     }
 
     @Test func `the tables hold exactly the properties that the broker reads`() throws {

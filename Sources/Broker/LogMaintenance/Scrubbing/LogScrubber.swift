@@ -46,7 +46,7 @@ package final class LogScrubber {
 
     /// Reads the next few MiB.
     package func tick() {
-        for (partition, offset) in unreadable.take(among: loop.upkeep.partitions()) {
+        for (partition, offset) in unreadable.take(among: loop.schedule.partitions()) {
             suspect(partition, from: offset)
         }
         guard !isRunning, let scrub = paused.take() ?? (suspects.isEmpty ? dueRound() : LogScrub([])) else {
@@ -65,9 +65,9 @@ package final class LogScrubber {
         nextRound = loop.now < due ? due : loop.now.adding(milliseconds: intervalMs)
         guard loop.now >= due else { return nil }
         // Twice the rate that would just finish within the interval.
-        let bytesPerSecond = loop.upkeep.logBytes / max(1, intervalMs / 1000) * 2
+        let bytesPerSecond = loop.schedule.logBytes / max(1, intervalMs / 1000) * 2
         return LogScrub(
-            loop.upkeep.partitions { $0.highWatermark > 0 }, bytesAtOnce: Int(bytesPerSecond))
+            loop.schedule.partitions { $0.highWatermark > 0 }, bytesAtOnce: Int(bytesPerSecond))
     }
 
     private func run(_ scrub: LogScrub) {

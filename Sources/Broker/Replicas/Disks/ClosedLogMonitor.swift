@@ -44,12 +44,12 @@ package final class ClosedLogMonitor {
         isEnabled = closes
         for directory in loop.directories { directory.disk.closedLogs?.isEnabled = closes }
         // Maintenance does not visit logs that are already idle.
-        if closes { for partition in loop.upkeep.partitions() { partition.noteChange() } }
+        if closes { for partition in loop.schedule.partitions() { partition.noteChange() } }
         return closes
     }
 
     package func tick() {
-        update(replicaCount: loop.upkeep.count)
+        update(replicaCount: loop.schedule.count)
         for (index, directory) in loop.directories.enumerated() {
             for (partition, error) in directory.disk.unopenable.take() {
                 if case .disk(let cause) = error, cause.isReadError {

@@ -47,7 +47,9 @@ package final class DiskMonitor {
             let key = loop.image.topic(named: id.topic).map {
                 TopicIDPartition(topic: $0.id, partition: id.partition)
             }
-            guard let partition = key.flatMap(loop.upkeep.partition), partition.disk === disk else { return }
+            guard let partition = key.flatMap(loop.schedule.partition), partition.disk === disk else {
+                return
+            }
             return disk.unopenable.add(partition, .disk(error))
         }
         let fields: [(key: String, value: String)] = [("log.dir", disk.disk.name), ("reason", "\(error)")]
@@ -68,7 +70,7 @@ package final class DiskMonitor {
             guard disk.set(.offline), let index = directories.index(of: disk) else { return }
             loop.log(
                 .critical, "A log directory failed and is offline until the broker is restarted.", fields)
-            for partition in loop.upkeep.partitions(in: index) {
+            for partition in loop.schedule.partitions(in: index) {
                 loop.wake(
                     partition.takeOffline("the log directory \(disk.disk.name) is offline: \(error)").wake,
                     for: partition)

@@ -82,7 +82,7 @@ package final class PartitionSyncer: LoopService {
         else { return }
         // In this order, a concurrent append is either after the mark or in the list.
         let mark = journal.mark()
-        let partitions = disk.unsettled.take().compactMap { loop.upkeep.partition($0) }
+        let partitions = disk.unsettled.take().compactMap { loop.schedule.partition($0) }
         disk.isSettling.store(true, ordering: .relaxed)
         run(JournalSettling(disk, journal, mark: mark, partitions, loop.directories[index].checkpoints))
     }

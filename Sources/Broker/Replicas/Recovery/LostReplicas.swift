@@ -230,7 +230,7 @@ package final class LostReplicas: LoopService {
     }
 
     private func isOnline(_ partition: Partition) -> Bool {
-        loop.upkeep.partition(partition.key) === partition && partition.offlineReason == nil
+        loop.schedule.partition(partition.key) === partition && partition.offlineReason == nil
     }
 
     private func isReplaceable(_ partition: Partition, _ state: PartitionState) -> Bool {
@@ -285,7 +285,7 @@ package final class LostReplicas: LoopService {
 
     func advance() {
         for reports in reporter.takeDue(
-            at: loop.now, loop.image, corrupt: corrupt, replica: loop.upkeep.partition)
+            at: loop.now, loop.image, corrupt: corrupt, replica: loop.schedule.partition)
         {
             controller.submit(.reportLogs(loop.nodeID, epoch: loop.brokerEpoch, reports)) {
                 [unowned self] _ in reporter.requestEnded()

@@ -71,12 +71,12 @@ package final class PartitionLoader {
         }
         unchanged = []
         let results = recovery.run(jobs)
-        loop.upkeep.reserveCapacity(jobs.count(where: \.isHere))
+        loop.schedule.reserveCapacity(jobs.count(where: \.isHere))
         for (index, job) in jobs.enumerated() {
             let outcome = results.take(index)
             losses.logOpened(job, outcome)
             let partition = job.isHere ? replica(job, outcome) : nil
-            if let partition { loop.upkeep.add(partition, in: job.directory ?? 0, now: loop.turn.now) }
+            if let partition { loop.schedule.add(partition, in: job.directory ?? 0, now: loop.turn.now) }
             topics.topic(job.topicID, named: job.id.topic, config: job.config).partitions.append(partition)
         }
         loop.broker.topology.update { $0.image = loop.image }

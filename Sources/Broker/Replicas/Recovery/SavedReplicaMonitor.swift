@@ -57,7 +57,7 @@ package final class SavedReplicaMonitor {
         guard loop.image.metadataVersion >= .healthReports, saved.lastEpoch <= state.leaderEpoch,
             state.uncleanEpoch ?? .unknown <= saved.lastEpoch
         else { return .needsOperator(reason: Self.electionReason) }
-        let copy = loop.upkeep.partition(key).flatMap { $0.offlineReason == nil ? $0 : nil }
+        let copy = loop.schedule.partition(key).flatMap { $0.offlineReason == nil ? $0 : nil }
         let end = copy?.highWatermark ?? 0
         if progress[name]?.end != end { progress[name] = (end, loop.now) }
         let isComplete = copy != nil && state.isr.contains(loop.nodeID)

@@ -37,7 +37,7 @@ package final class HostedTopics {
         }
         for (topic, version) in zip(changed, versions) {
             (topic.published, topic.isStale) = (version, false)
-            loop.upkeep.topicChanged(topic.id, topic.config)
+            loop.schedule.topicChanged(topic.id, topic.config)
         }
         loop.broker.topology.update { for version in versions { $0.insert(version) } }
     }
@@ -45,7 +45,7 @@ package final class HostedTopics {
     func unpublish(_ topic: RunningTopic) {
         guard let published = topic.published.take() else { return }
         loop.broker.topology.update { $0.remove(published) }
-        loop.upkeep.topicRemoved(topic.id)
+        loop.schedule.topicRemoved(topic.id)
     }
 
     // MARK: - The reconciler's queue

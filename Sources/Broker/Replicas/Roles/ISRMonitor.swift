@@ -32,7 +32,7 @@ package final class ISRMonitor: LoopService {
     func advance() {
         if demotions != loop.image.demotions {
             demotions = loop.image.demotions
-            for partition in loop.upkeep.partitions(where: \.leadership.isLed) {
+            for partition in loop.schedule.partitions(where: \.leadership.isLed) {
                 if let state = loop.image.partitions[partition.key] {
                     loop.excludeDemoted(from: partition, state)
                 }
@@ -49,7 +49,7 @@ package final class ISRMonitor: LoopService {
     private func check() {
         var sampled: [(partition: Partition, epoch: LeaderEpoch?)] = []
         for key in watched.sorted() {
-            let partition = loop.upkeep.partition(key)
+            let partition = loop.schedule.partition(key)
             let positions = partition?.isrPositions
             if let positions { stalls.observe(positions, of: key, at: loop.now) } else { stalls.forget(key) }
             if let partition { sampled.append((partition, positions?.epoch)) } else { watched.remove(key) }

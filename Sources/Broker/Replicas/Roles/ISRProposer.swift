@@ -82,7 +82,7 @@ package final class ISRProposer: LoopService {
     }
 
     private func handle(_ result: PartitionResult, to proposal: PartitionProposal) {
-        guard let partition = loop.upkeep.partition(proposal.partition) else { return }
+        guard let partition = loop.schedule.partition(proposal.partition) else { return }
         if mover.isReplacing(partition) {
             return mover.afterReplacement { [unowned self] in handle(result, to: proposal) }
         }

@@ -62,7 +62,7 @@ package final class LogMover: LoopService {
         }
         guard !directories[destination].isOffline else { return .kafkaStorageError }
         guard let topic = loop.image.topicIDs[id.topic],
-            let partition = loop.upkeep.partition(TopicIDPartition(topic: topic, partition: id.partition))
+            let partition = loop.schedule.partition(TopicIDPartition(topic: topic, partition: id.partition))
         else {
             if directories[destination].isCordoned { return .invalidReplicaAssignment }
             directories.prefer(destination, for: id)
@@ -121,7 +121,7 @@ package final class LogMover: LoopService {
 
     /// After a new registration, reports the moves that the controller could not be told about before.
     package func reportLocations() {
-        let moved = loop.upkeep.partitions().filter { partition in
+        let moved = loop.schedule.partitions().filter { partition in
             guard partition.offlineReason == nil,
                 let recorded = loop.image.partitions[partition.key]?.directory(on: loop.nodeID)
             else { return false }
@@ -138,7 +138,7 @@ package final class LogMover: LoopService {
         for (key, index) in queued.sorted(by: { $0.key < $1.key })
         where topics[key.topic]?.ordersLeft ?? 0 == 0 {
             queued[key] = nil
-            guard let partition = loop.upkeep.partition(key),
+            guard let partition = loop.schedule.partition(key),
                 let from = directories.index(of: partition.disk), from != index,
                 let topic = topics[key.topic], let source = directories[from].directory,
                 let destination = directories[index].directory,
@@ -220,7 +220,7 @@ package final class LogMover: LoopService {
     /// Closes the partition and takes its log. Pending records commit first, or their producers would resend them.
     private func release(_ move: LogMove) {
         let partition = move.partition
-        guard loop.upkeep.partition(partition.key) === partition else { return abandon(move) }
+        guard loop.schedule.partition(partition.key) === partition else { return abandon(move) }
         if !partition.close(), loop.now < closingDeadline {
             return nextWake = loop.now.adding(milliseconds: 1)
         }
@@ -254,7 +254,7 @@ package final class LogMover: LoopService {
             partition.id.logFields + [("log.dir", move.disk.disk.name)])
         controller.assign([DirectoryAssignment(partition: partition.key, directory: ReplicaDirectory.lost)])
         afterReplacement { [unowned self] in
-            if let new = loop.upkeep.partition(partition.key) {
+            if let new = loop.schedule.partition(partition.key) {
                 controller.assign([DirectoryAssignment(new)])
             }
         }
@@ -279,7 +279,7 @@ package final class LogMover: LoopService {
 
     private func removeSource(of partition: Partition, in index: Int) {
         // The replica may have moved back, or be moving back.
-        guard let topic = topics[partition.topicID], let latest = loop.upkeep.partition(partition.key),
+        guard let topic = topics[partition.topicID], let latest = loop.schedule.partition(partition.key),
             !directories[index].isOffline,
             directories.index(of: latest.disk) != index, !isMoving(latest)
         else { return }
@@ -301,8 +301,8 @@ package final class LogMover: LoopService {
         // Before it is published, because its high watermark assumes that the log is durable.
         if disk.standing == .offline { _ = new.takeOffline("the log directory \(disk.disk.name) is offline") }
         old.hasLeft()
-        loop.upkeep.remove(old)
-        loop.upkeep.add(new, in: index, now: loop.turn.now)
+        loop.schedule.remove(old)
+        loop.schedule.add(new, in: index, now: loop.turn.now)
         (topic.partitions[Int(new.id.partition)], topic.isStale) = (new, true)
         if topic.published != nil { topics.publish([topic]) }
         if let state = loop.image.partition(new.topicID, new.id.partition) { roles.assign(state, to: new) }

@@ -114,8 +114,8 @@ package final class LogProvisioner: LoopService {
     private func install(_ partition: Partition, of topic: RunningTopic, in directory: Int) {
         let index = partition.id.partition
         let old = topic.partitions[Int(index)]
-        if let old { loop.upkeep.remove(old) }
-        loop.upkeep.add(partition, in: directory, now: loop.turn.now)
+        if let old { loop.schedule.remove(old) }
+        loop.schedule.add(partition, in: directory, now: loop.turn.now)
         topic.partitions[Int(index)] = partition
         if old != nil || topic.published != nil { topic.isStale = true }
         // It may have been reassigned again meanwhile.

@@ -204,7 +204,7 @@ package final class Reconciler: LoopService {
                 "its log directory is missing or offline (directory id \(recorded?.description ?? "none")); "
                 + "mount its volume, or see 'Replace a disk' in docs/operations.md"
             let partition = provisioner.offlineReplica(id, topic.id, on: loop.directories[0].disk, reason)
-            loop.upkeep.add(partition, in: 0, now: loop.turn.now)
+            loop.schedule.add(partition, in: 0, now: loop.turn.now)
             topic.partitions[Int(index)] = partition
             return
         }
@@ -261,7 +261,7 @@ package final class Reconciler: LoopService {
     private func delete(_ partition: Partition, of topic: RunningTopic, _ reason: String, _ code: ErrorCode) {
         let (wasReleased, wasCorrupt) = (mover.isReplacing(partition), losses.forget(partition.key))
         mover.cancel(of: partition, topic)
-        loop.upkeep.remove(partition)
+        loop.schedule.remove(partition)
         let (loops, wasOnline) = partition.takeOffline(reason, code)
         loop.wake(loops, for: partition)
         leaderChanges.followedLeaderChanged(of: partition)

@@ -68,7 +68,7 @@ package final class ReplicaRoles: LoopService {
 
     func startFetching(_ partition: Partition) {
         // A log move or a re-created log may have replaced it meanwhile.
-        guard partition.leadership.followed != .none, loop.upkeep.partition(partition.key) === partition
+        guard partition.leadership.followed != .none, loop.schedule.partition(partition.key) === partition
         else { return }
         leaderChanges.followedLeaderChanged(of: partition)
     }

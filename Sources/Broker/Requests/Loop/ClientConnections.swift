@@ -77,8 +77,7 @@ package final class ClientConnections {
         connections[connection.id] = nil
         loop.counters.connectionsClosed += 1
         connection.client.delayedRequest.take()?.connectionClosed()
-        connection.client.shareSessions.take()?.connectionClosed()
-        connection.client.telemetry.take()?.connectionClosed()
+        for resource in exchange(&connection.client.resources, with: []) { resource.connectionClosed() }
         loop.work.drop(of: connection)
     }
 

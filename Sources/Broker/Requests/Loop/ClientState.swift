@@ -20,9 +20,7 @@ package final class ClientState {
     package var origin: RequestOrigin
     package var delayedRequest: (any DelayedRequest)?
     /// A connection that has any stays on its loop.
-    package var shareSessions: (any ConnectionResource)? { didSet { affinity.pin() } }
-    /// Only for a client that matches a telemetry subscription.
-    package var telemetry: (any ConnectionResource)? { didSet { affinity.pin() } }
+    package var resources: [any ConnectionResource] = [] { didSet { affinity.pin() } }
     /// Saves a lookup, because a producer usually stays with its topic.
     package var lastProduced: Topic?
     package var hasForwardedWithoutAcks: Bool = false
@@ -69,4 +67,11 @@ extension BrokerConnection {
 
     /// That of the last request.
     package var clientID: String { requestCount == 0 ? usage.clientIDBeforeMove : client.lastClientID }
+}
+
+extension ClientState {
+    package func resource<Resource: ConnectionResource>(_ type: Resource.Type) -> Resource? {
+        for case let resource as Resource in resources { return resource }
+        return nil
+    }
 }

@@ -20,9 +20,19 @@ package enum PeerFailure: Error, Equatable {
 }
 
 /// A broker handles a connection's requests one at a time, so each purpose has its own connection.
-package enum PeerPurpose: Hashable {
-    case replication, catchUp, repair, groupLag, verification, markers, forwarding
-    case shareReads, shareWrites, shareAdmin, deadLetters, probe, schemas
+package struct PeerPurpose: Hashable, Sendable {
+    package static let replication: PeerPurpose = PeerPurpose("replication")
+    package static let catchUp: PeerPurpose = PeerPurpose("catchUp")
+    package static let repair: PeerPurpose = PeerPurpose("repair")
+    package static let verification: PeerPurpose = PeerPurpose("verification")
+    package static let markers: PeerPurpose = PeerPurpose("markers")
+    package static let forwarding: PeerPurpose = PeerPurpose("forwarding")
+    package static let probe: PeerPurpose = PeerPurpose("probe")
+
+    private let id: Int
+
+    /// Features declare their own. Equal names share a connection.
+    package init(_ name: String) { id = name.utf8.reduce(0) { $0 &* 131 &+ Int($1) } }
 }
 
 /// One data loop's connections to the other brokers.

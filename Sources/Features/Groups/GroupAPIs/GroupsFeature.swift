@@ -76,3 +76,7 @@ package struct GroupsFeature: Feature {
         }
     }
 }
+
+extension PeerPurpose {
+    static let groupLag: PeerPurpose = PeerPurpose("groupLag")
+}

@@ -68,3 +68,10 @@ package struct QueuesFeature: Feature {
         metrics.add(to: &page, now: now.timestamp)
     }
 }
+
+extension PeerPurpose {
+    static let shareReads: PeerPurpose = PeerPurpose("shareReads")
+    static let shareWrites: PeerPurpose = PeerPurpose("shareWrites")
+    static let shareAdmin: PeerPurpose = PeerPurpose("shareAdmin")
+    static let deadLetters: PeerPurpose = PeerPurpose("deadLetters")
+}

@@ -85,3 +85,7 @@ extension BrokerConfig {
         !isControllerOnly && !ConfigDefinition.trimmed(self[SchemaProperties.registryListener]).isEmpty
     }
 }
+
+extension PeerPurpose {
+    static let schemas: PeerPurpose = PeerPurpose("schemas")
+}

@@ -69,7 +69,7 @@ final class ListClientsHandler: APIHandler {
                 Int32(code.rawValue), loop.now.milliseconds(since: time)
             )
         }
-        if let latency = (connection.client.telemetry as? TelemetrySession)?.latencyMs {
+        if let latency = connection.client.resource(TelemetrySession.self)?.latencyMs {
             (client.latencyAvgMs, client.latencyMaxMs) = latency
         }
         return client

@@ -60,15 +60,15 @@ package final class TelemetrySessions {
         let source = SeriesSource(
             principal: origin.principal.name.text, address: origin.address,
             connection: "\(loop.id.index)-\(connection.id)", clientID: clientID, instance: id)
-        if let known = connection.client.telemetry as? TelemetrySession {
+        if let known = connection.client.resource(TelemetrySession.self) {
             if known.source == source, known.instance.requested == requested { return (known, connection) }
             if known.source != source || requested.prefixes.isEmpty {
                 loop.telemetry.remove(known.source)
             }
-            connection.client.telemetry = nil
+            connection.client.resources.removeAll { $0 === known }
         }
         let session = TelemetrySession(ClientInstance(id: id, requested: requested), source, loop)
-        if !requested.prefixes.isEmpty { connection.client.telemetry = session }
+        if !requested.prefixes.isEmpty { connection.client.resources.append(session) }
         return (session, connection)
     }
 

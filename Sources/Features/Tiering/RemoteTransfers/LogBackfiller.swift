@@ -48,7 +48,7 @@ package final class LogBackfiller {
     /// A replica that is out of sync may have to give up its log.
     private func isWanted(_ partition: Partition) -> Bool {
         guard topics[partition.topicID]?.config.log.tiering?.downloads == true,
-            loop.upkeep.partition(partition.key) === partition,
+            loop.schedule.partition(partition.key) === partition,
             let log = partition.tier.log, log.manifest?.isBackup == false, let reader = partition.reader
         else { return false }
         return reader.startOffset > log.start && !partition.tier.isRestoring

@@ -59,7 +59,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
         if isRunning {
             if holdsEviction == store.isVerified {
                 holdsEviction.toggle()
-                for partition in loop.upkeep.partitions(where: { _ in true }) {
+                for partition in loop.schedule.partitions(where: { _ in true }) {
                     partition.tier.holdEviction(holdsEviction)
                 }
             }
@@ -84,13 +84,13 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
 
     func noteChanges(_ records: [MetadataRecord]) {
         for case .remote(.log(let key, _)) in records {
-            if let partition = loop.upkeep.partition(key) { remoteLogChanged(of: partition) }
+            if let partition = loop.schedule.partition(key) { remoteLogChanged(of: partition) }
         }
     }
 
     func noteSnapshot() {
         guard loop.image.remote.hasLogs else { return }
-        for partition in loop.upkeep.partitions(where: { loop.image.remote[$0.key] != nil }) {
+        for partition in loop.schedule.partitions(where: { loop.image.remote[$0.key] != nil }) {
             remoteLogChanged(of: partition)
         }
     }
@@ -106,7 +106,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
                     ("from.offset", "\(start)"), ("to.offset", "\(partition.tier.logStart)"),
                 ])
         }
-        loop.upkeep.requestRetention(in: partition)
+        loop.schedule.requestRetention(in: partition)
     }
 
     // MARK: - RemoteTier
@@ -155,7 +155,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
         {
             for case let partition? in topic.partitions {
                 partition.tier.holdEviction(holdsEviction)
-                if partition.tier.needsTrim { loop.upkeep.requestRetention(in: partition) }
+                if partition.tier.needsTrim { loop.schedule.requestRetention(in: partition) }
                 if topic.config.log.tiering?.downloads == true { downloading.append(partition) }
                 guard partition.isLed else { continue }
                 uploader.check(partition)

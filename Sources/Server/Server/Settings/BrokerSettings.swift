@@ -7,7 +7,7 @@ import CoreProperties
 import Glibc
 package import Host
 import Metadata
-import ObjectStores
+package import ObjectStores
 import Partitions
 import Platform
 import SchemaConfiguration
@@ -48,7 +48,7 @@ package struct BrokerSettings: Sendable {
     /// The listeners that use TLS.
     package var tls: [TLSListenerSettings]
     var saslServices: SASLServices
-    var objectStore: StoreSettings?
+    package var objectStore: StoreSettings?
     /// Logged at the start.
     package var warnings: [LogLine] = []
     /// Set by the operator, accepted, and without effect yet.

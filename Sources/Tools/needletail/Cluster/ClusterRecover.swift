@@ -40,10 +40,11 @@ struct ClusterRecover: ParsableCommand {
     func run() throws {
         do {
             let settings = try BrokerSettings(try readProperties(file, override))
-            let recovery = try OfflineRecovery(settings, survivors: survivor, ignoresBucket: ignoreBucket)
+            let recovery = try OfflineRecovery(settings, survivors: survivor)
+            let bucket = try BucketRecovery(recovery.image, bucket: ignoreBucket ? nil : settings.objectStore)
             say(
                 summary(of: recovery.plan, survivor: settings.nodeID) + losses(in: recovery.plan)
-                    + notes(on: recovery))
+                    + notes(on: bucket))
             try requireNoPossibleQuorum(recovery)
             for voter in recovery.reachableVoters {
                 complain(
@@ -52,7 +53,10 @@ struct ClusterRecover: ParsableCommand {
                 )
             }
             if !yes { try confirm() }
-            try recovery.apply()
+            try recovery.apply { history throws(StartError) in
+                try bucket.claimObjects(for: history)
+                return bucket.catchUp.records
+            }
             printNextSteps(after: recovery.plan, survivor: settings.nodeID)
         } catch let error as SettingsProblems {
             for problem in error.problems { complain("error: \(problem)") }
@@ -135,7 +139,7 @@ struct ClusterRecover: ParsableCommand {
         return lines + [""]
     }
 
-    private func notes(on recovery: OfflineRecovery) -> [String] {
+    private func notes(on recovery: BucketRecovery) -> [String] {
         guard let (history, time) = recovery.catchUp.newer else { return [] }
         var lines = [
             "Tiered topics continue from the bucket's newer restore point of \(utcText(milliseconds: time.milliseconds))."

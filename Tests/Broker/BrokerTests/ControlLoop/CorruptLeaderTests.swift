@@ -16,7 +16,7 @@ struct CorruptLeaderTests {
         let harness = try BrokerHarness()
         let control = harness.control
         let key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
-        let partition = try #require(control.loop.upkeep.partition(key))
+        let partition = try #require(control.loop.schedule.partition(key))
         var change = PartitionChange(partitionEpoch: 1)
         (change.replicas, change.directories, change.isr) = (
             [1, 2], [.zero, .zero], hasPeer ? [1, 2] : [1]
@@ -39,7 +39,7 @@ struct CorruptLeaderTests {
         let harness = try BrokerHarness()
         let loop = harness.control.loop
         let key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
-        let partition = try #require(loop.upkeep.partition(key))
+        let partition = try #require(loop.schedule.partition(key))
         var change = PartitionChange(partitionEpoch: 1)
         (change.replicas, change.directories, change.isr, change.leader) = (
             [1, 2], [.zero, .zero], [1, 2], 2
@@ -58,7 +58,7 @@ struct CorruptLeaderTests {
         let harness = try BrokerHarness()
         let loop = harness.control.loop
         let key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
-        let partition = try #require(loop.upkeep.partition(key))
+        let partition = try #require(loop.schedule.partition(key))
         for (epoch, isr): (Int32, [BrokerID]) in [(1, [1, 2]), (2, [1, 2, 3])] {
             var change = PartitionChange(partitionEpoch: epoch)
             (change.replicas, change.directories, change.isr, change.leader) = (

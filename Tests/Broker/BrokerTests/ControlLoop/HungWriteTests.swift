@@ -98,7 +98,7 @@ struct HungWriteTests {
             #expect(partition.offlineReason == nil)
         }
         harness.advance(milliseconds: 2)
-        #expect(harness.control.loop.upkeep.partition(partition.key)?.disk.disk.name == "a")
+        #expect(harness.control.loop.schedule.partition(partition.key)?.disk.disk.name == "a")
         #expect(try harness.endOffset("t") == 3)
     }
 }

@@ -17,7 +17,7 @@ import Vocabulary
 struct ISRResponseTests {
     private let harness: BrokerHarness
     private let key: TopicIDPartition
-    private var partition: Partition { harness.control.loop.upkeep.partition(key)! }
+    private var partition: Partition { harness.control.loop.schedule.partition(key)! }
 
     init() throws {
         harness = try BrokerHarness(disks: [SimulatedDisk(name: "a"), SimulatedDisk(name: "b")])

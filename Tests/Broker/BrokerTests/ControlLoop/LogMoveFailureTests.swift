@@ -26,7 +26,7 @@ struct LogMoveFailureTests {
         key = try #require(harness.broker.topology.current().topic(named: "t")?.partition(0)).key
     }
 
-    private var location: String? { harness.control.loop.upkeep.partition(key)?.disk.disk.name }
+    private var location: String? { harness.control.loop.schedule.partition(key)?.disk.disk.name }
 
     private func move(to index: Int) {
         harness.queueMove(of: key, to: index)
@@ -37,13 +37,13 @@ struct LogMoveFailureTests {
         source.fail(.open, with: .noSpace, times: .max)
         move(to: 0)
         #expect(source.hasFailed && location == "source")
-        #expect(try harness.control.loop.upkeep.partition(key)?.withLog { log, _ in log.syncedOffset } == 3)
+        #expect(try harness.control.loop.schedule.partition(key)?.withLog { log, _ in log.syncedOffset } == 3)
     }
 
     @Test func `the copy is kept if the source fails after it was marked incomplete`() throws {
         source.fail(.sync, with: .io(5), times: .max)
         move(to: 0)
-        #expect(harness.control.loop.upkeep.partition(key)?.offlineReason != nil)
+        #expect(harness.control.loop.schedule.partition(key)?.offlineReason != nil)
         for disk in harness.disks { disk.crash() }
         try harness.restart()
         #expect(try harness.endOffset("t") == 3)
@@ -61,7 +61,7 @@ struct LogMoveFailureTests {
     @Test(arguments: [false, true])
     func `a move that hangs in its last step leaves the ISR to the other replicas`(hasPeer: Bool) throws {
         let loop = harness.control.loop
-        let partition = try #require(loop.upkeep.partition(key))
+        let partition = try #require(loop.schedule.partition(key))
         harness.queueMove(of: key, to: 0)
         while partition.offlineReason == nil, harness.step() {}
         harness.holdsWork = true

@@ -54,7 +54,7 @@ struct RoleChangeTests {
         let response = try harness.answer(to: ProduceRequest.self, version: 9)
         #expect(response?.responses[0].partitionResponses[0].errorCode == 0)
         harness.advance(milliseconds: 1000)
-        #expect(harness.control.loop.upkeep.partition(partition.key)?.disk !== partition.disk)
+        #expect(harness.control.loop.schedule.partition(partition.key)?.disk !== partition.disk)
         #expect(try harness.endOffset("t") == 1)
     }
 }

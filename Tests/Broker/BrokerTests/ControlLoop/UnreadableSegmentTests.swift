@@ -21,7 +21,7 @@ struct UnreadableSegmentTests {
         let key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
         _ = try harness.produce(3, to: "t")
         harness.advance(milliseconds: 1000)
-        let partition = try #require(control.loop.upkeep.partition(key))
+        let partition = try #require(control.loop.schedule.partition(key))
         var change = PartitionChange(partitionEpoch: 1)
         (change.replicas, change.directories, change.isr) = (
             [1, 2], [.zero, .zero], hasPeer ? [1, 2] : [1]

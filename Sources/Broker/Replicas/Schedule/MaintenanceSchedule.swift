@@ -9,7 +9,7 @@ package import Vocabulary
 ///
 /// Costs what changes. A log is visited when it has changed (its disk's `ChangeList` says so) or when time has given it something to do;
 /// one that is idle lies in a list and is not looked at.
-package final class Upkeep {
+package final class MaintenanceSchedule {
     private struct Entry {
         let partition: Partition
         let directory: Int
@@ -150,7 +150,7 @@ package final class Upkeep {
     /// What is to be done now, a round for each directory at most, and none where one is under way.
     ///
     /// - Parameter changes: by directory, who has changed since the last call.
-    package func tick(_ changes: [[TopicIDPartition]], now: Moment) -> [UpkeepRound.Order] {
+    package func tick(_ changes: [[TopicIDPartition]], now: Moment) -> [MaintenanceRound.Order] {
         lastTick = now.instant
         setTick()
         for (directory, changed) in changes.enumerated() {
@@ -200,14 +200,14 @@ package final class Upkeep {
         }
     }
 
-    private func beginRound(in directory: Int) -> UpkeepRound.Order? {
+    private func beginRound(in directory: Int) -> MaintenanceRound.Order? {
         if waiting[directory].isRoundUnderWay { return nil }
         var chores = waiting[directory].chores
         chores += waiting[directory].flushes.take().map { ($0, .flush) }
         waiting[directory].chores = []
         let changed = waiting[directory].isSurveyDue ? waiting[directory].changed.take() : []
         waiting[directory].isSurveyDue = false
-        let order = UpkeepRound.Order(
+        let order = MaintenanceRound.Order(
             directory: directory,
             chores: chores.compactMap { chore in entries[chore.partition].map { ($0.partition, chore.duty) } },
             changed: changed.compactMap { entries[$0]?.partition }, permits: waiting[directory].permits)
@@ -219,7 +219,7 @@ package final class Upkeep {
     }
 
     /// A round is over: what it saw says who is due when.
-    package func ended(_ round: UpkeepRound, now: Moment) {
+    package func ended(_ round: MaintenanceRound, now: Moment) {
         waiting[round.order.directory].isRoundUnderWay = false
         for partition in round.failedRetention where entries[partition.key]?.partition === partition && partition.offlineReason == nil {
             let due = Timestamp(milliseconds: now.timestamp.milliseconds + min(retentionMs, Self.retryMs))

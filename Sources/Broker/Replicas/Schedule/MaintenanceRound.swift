@@ -18,7 +18,7 @@ struct Duties: OptionSet {
 
 /// One round over logs of one disk that have changed or are due for something, off the control loop: their locks may be held by who
 /// writes, and the checkpoints are synced.
-package final class UpkeepRound: Work, @unchecked Sendable {
+package final class MaintenanceRound: Work, @unchecked Sendable {
     package struct Order {
         /// Index of the log directory.
         package let directory: Int
