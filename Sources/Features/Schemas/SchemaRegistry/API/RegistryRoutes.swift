@@ -50,6 +50,7 @@ struct RegistryRoutes {
             },
             Route("POST /needletail/import") { call, _ in try VersionImport(call).run() },
             Route("POST /needletail/import/*") { try VersionImport.adoptConfig($0, $1[0]) },
+            Route("POST /needletail/skip-ids") { call, _ in try IDGap.leave(for: call) },
             // Needs no permission: a lookup by id tells any user whether it exists.
             Route("GET /needletail/ids") { call, _ in call.page(call.state.idNumbers.sorted()) { .of($0) } },
             Route("GET /schemas") { call, _ in Listings(call: call).schemas() },

@@ -24,6 +24,16 @@ package enum IDGap {
         return records
     }
 
+    /// An older `mirror promote` asks for the gap itself.
+    static func leave(for call: RegistryCall) throws(RegistryError) -> RegistryOutcome {
+        let count = countMin * Int32(call.parameter("times").flatMap { UInt8($0) } ?? 1)
+        let records = call.state.contexts.sorted().map {
+            record(after: call.state.highestID(in: $0), in: Subject(context: $0.text, name: ""), count: count)
+        }
+        return RegistryOutcome(
+            [:], after: records, try call.require(.configure, on: .global), "skip \(count) ids")
+    }
+
     static func record(after id: Int32, in scope: Subject, count: Int32 = countMin) -> RegistryRecord {
         RegistryRecord(.highestID(scope), ["maxId": .of(id + min(count, (.max - id) / 2))])
     }
