@@ -265,3 +265,12 @@ def test_the_broker_skips_ids_once_after_each_promotion(site):
     mirror(old, new, *DEMOTE)
     new.tool(*FORCE)
     assert ours.register("c", avro("C")) > first + 10_000
+
+
+def test_a_failover_skips_ids_in_a_separate_registry(site):
+    (source, _), (target, ours) = site(), site()
+    ours.register("own", '"int"')
+    source.create("orders")
+    mirror(source, target, "--once")
+    target.tool(*FORCE)
+    assert ours.register("next", SWAPPED) > 10_000

@@ -12,12 +12,15 @@ import Vocabulary
 package final class SchemaGate {
     /// Per topic. Binary data may have a new mark in every record.
     private static let unknownMarksMax: Int = 256
+    /// Only binary data has so many ids.
+    private static let lookupsMax: Int = 10_000
 
     package let transfer: SchemaTransfer
     private let cache: ParseCache = ParseCache()
     /// By topic. They hold until the source's registry changes.
     private var admitted: [String: Set<SchemaMark>] = [:]
     private var loadedCount: Int = 0
+    private var lookups: [Int32: Bool] = [:]
     /// By topic. Some numbers are valid payloads by chance, so one that is not decides for the later ones too.
     private var numbers: [String: Set<SchemaMark>] = [:]
 
@@ -30,13 +33,30 @@ package final class SchemaGate {
     }
 
     /// The ids of all contexts; none without a built-in registry.
-    package func targetIDs() throws -> Set<Int32> {
+    /// - Parameter marks: their values' ids are looked up singly if the brokers are too old to list them.
+    package func targetIDs(orAmong marks: Set<SchemaMark> = []) throws -> Set<Int32> {
         do {
             return Set(try transfer.target.send("GET", ["needletail", "ids"]).items.compactMap(\.int32))
         } catch let failure as RegistryFailure {
-            if failure.isOff || failure.code == 404 { return [] }
-            throw ClientError.unreachable(failure.description)
+            if failure.isOff { return [] }
+            guard failure.code == 404 else { throw ClientError.unreachable(failure.description) }
+            let ids = marks.compactMap { mark -> Int32? in
+                if case .id(let id) = mark.tag, !mark.isKey { id } else { nil }
+            }
+            return Set(try ids.sorted().filter(targetHas))
         }
+    }
+
+    private func targetHas(_ id: Int32) throws -> Bool {
+        if let isFound = lookups[id] { return isFound }
+        guard lookups.count < Self.lookupsMax else { return false }
+        var isFound = true
+        do { _ = try transfer.target.schema(.id(id), near: "") } catch let failure as RegistryFailure {
+            if failure.isTemporary { throw ClientError.unreachable(failure.description) }
+            isFound = failure.status == 403
+        }
+        lookups[id] = isFound
+        return isFound
     }
 
     /// The source's registry must have been loaded after the chunk was read.

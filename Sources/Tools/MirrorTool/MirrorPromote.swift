@@ -117,7 +117,12 @@ struct MirrorPromote: ParsableCommand {
             return mirrors.forEach { host.write(output: "would promote \($0.name)") }
         }
         link.copy([])
-        try promote(mirrors, MirrorCluster(link: link, side: .target))
+        // On older brokers, a promoted registry issues the source's next ids until `skipIDs`, so it comes last.
+        let target = MirrorCluster(link: link, side: .target)
+        let registry = mirrors.filter { $0.name == TopicName.schemas }
+        try promote(mirrors.filter { $0.name != TopicName.schemas }, target)
+        try promote(registry, target)
+        try schemas?.skipIDs(promoted: registry.first, isForced: force)
         guard link.hasSource else { return }
         try MirrorSettings(link, report: report).copy(
             groups: groups?.filter, positions: positions, topics: Set(known.map(\.name)))

@@ -56,7 +56,9 @@ final class RestoredSchemas {
         let marks = gate.unchecked(try chunk.schemaMarks(), of: topic)
         if marks.isEmpty { return }
         try explaining {
-            try gate.admit(marks, in: chunk, of: topic, targetIDs: checksUnknownIDs ? gate.targetIDs() : [])
+            try gate.admit(
+                marks, in: chunk, of: topic, targetIDs: checksUnknownIDs ? gate.targetIDs(orAmong: marks) : []
+            )
         }
     }
 

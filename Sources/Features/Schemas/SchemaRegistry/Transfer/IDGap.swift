@@ -24,7 +24,7 @@ package enum IDGap {
         return records
     }
 
-    /// An older `mirror promote` asks for the gap itself.
+    /// `mirror promote` asks for a gap if it is older, or fails over to a separate registry.
     static func leave(for call: RegistryCall) throws(RegistryError) -> RegistryOutcome {
         let count = countMin * Int32(call.parameter("times").flatMap { UInt8($0) } ?? 1)
         let records = call.state.contexts.sorted().map {
