@@ -274,3 +274,12 @@ def test_a_failover_skips_ids_in_a_separate_registry(site):
     mirror(source, target, "--once")
     target.tool(*FORCE)
     assert ours.register("next", SWAPPED) > 10_000
+
+
+def test_padded_and_corrupt_records_do_not_pass_as_binary_data(site):
+    (source, theirs), (target, ours) = site(), site()
+    assert theirs.register("shop.Order", ORDER) == ours.register("own", SWAPPED)
+    for topic, payloads in {"padded": [bytes(10)], "corrupt": [b"bad"] + [bytes([200, 1, 2])] * 20}.items():
+        source.create(topic)
+        source.write(topic, {0: [framed(1, payload) for payload in payloads]})
+        assert "id 1 belongs to another schema" in mirror(source, target, "--topic", topic, "--once", code=1)

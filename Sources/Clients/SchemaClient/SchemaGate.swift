@@ -14,6 +14,8 @@ package final class SchemaGate {
     private static let unknownMarksMax: Int = 256
     /// Only binary data has so many ids.
     private static let lookupsMax: Int = 10_000
+    /// Fewer invalid payloads may be corrupt records.
+    private static let numbersMin: Int = 8
 
     package let transfer: SchemaTransfer
     private let cache: ParseCache = ParseCache()
@@ -21,15 +23,17 @@ package final class SchemaGate {
     private var admitted: [String: Set<SchemaMark>] = [:]
     private var loadedCount: Int = 0
     private var lookups: [Int32: Bool] = [:]
-    /// By topic. Some numbers are valid payloads by chance, so one that is not decides for the later ones too.
-    private var numbers: [String: Set<SchemaMark>] = [:]
+    /// Invalid payloads, by topic. Some numbers are valid by chance, so these decide for the later ones too.
+    private var numbers: [String: [SchemaMark: Set<[UInt8]>]] = [:]
 
     package init(_ transfer: SchemaTransfer) { self.transfer = transfer }
 
     /// Those that `admit` has yet to check. Sends no request.
     package func unchecked(_ marks: Set<SchemaMark>, of topic: String) -> Set<SchemaMark> {
         if loadedCount != transfer.loadedCount { (admitted, loadedCount) = ([:], transfer.loadedCount) }
-        return marks.filter { admitted[topic]?.contains($0) != true && numbers[topic]?.contains($0) != true }
+        return marks.filter {
+            admitted[topic]?.contains($0) != true && numbers[topic]?[$0]?.count != Self.numbersMin
+        }
     }
 
     /// The ids of all contexts; none without a built-in registry.
@@ -92,7 +96,7 @@ package final class SchemaGate {
             admitted[topic, default: []].insert(mark)
         } catch let failure as SchemaTransfer.Failure {
             let readers = transfer.source.readers(of: mark.tag, cache)
-            if try isReadable(mark, in: chunk, of: topic, by: readers, allowsExtraBytes: false) {
+            if try isReadable(mark, in: chunk, of: topic, by: readers) {
                 throw failure
             }
         }
@@ -109,7 +113,7 @@ package final class SchemaGate {
             // Only an unrelated context has it.
             if failure.code == 40403 { return waive([mark], of: topic) }
         }
-        guard try isReadable(mark, in: chunk, of: topic, by: [reader], allowsExtraBytes: mark.form != .number)
+        guard try isReadable(mark, in: chunk, of: topic, by: [reader])
         else { return }
         throw SchemaTransfer.Failure.refused(
             "a \(mark.isKey ? "key" : "value") seems to use the schema id \(mark.tag), which the target has issued, and the source has no \(TopicName.schemas) record to compare it with"
@@ -118,23 +122,27 @@ package final class SchemaGate {
 
     /// - Parameter readers: nil stands for a schema that may read anything.
     private func isReadable(
-        _ mark: SchemaMark, in chunk: FetchedChunk, of topic: String, by readers: [(any ParsedSchema)?],
-        allowsExtraBytes: Bool
+        _ mark: SchemaMark, in chunk: FetchedChunk, of topic: String, by readers: [(any ParsedSchema)?]
     ) throws -> Bool {
         guard case .id = mark.tag, mark.form != .header else { return true }
-        var (hasReadable, hasUnreadable) = (false, false)
+        var (readableCount, unreadableCount) = (0, 0)
+        var evidence: Set<[UInt8]> = numbers[topic]?[mark] ?? []
         try chunk.forEachMark { found, payload in
             guard found == mark else { return }
             let isRead = readers.contains { reader in
                 do throws(Violation) { _ = try reader?.decode(payload) } catch {
-                    return error.isOverLimit || allowsExtraBytes && error == .extraBytes
+                    // Deserializers ignore extra bytes, such as the window of a Kafka Streams key.
+                    return error.isOverLimit || mark.form != .number && error == .extraBytes
                 }
                 return true
             }
-            if isRead { hasReadable = true } else { hasUnreadable = true }
+            if isRead { readableCount += 1 } else { unreadableCount += 1 }
+            if !isRead, mark.form == .number, evidence.count < Self.numbersMin {
+                evidence.insert(Array(payload))
+            }
         }
-        guard mark.form == .number, hasUnreadable else { return hasReadable }
-        numbers[topic, default: []].insert(mark)
-        return false
+        guard mark.form == .number else { return readableCount > 0 }
+        numbers[topic, default: [:]][mark] = evidence
+        return evidence.count < Self.numbersMin && readableCount > unreadableCount
     }
 }
