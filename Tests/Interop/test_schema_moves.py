@@ -283,3 +283,13 @@ def test_padded_and_corrupt_records_do_not_pass_as_binary_data(site):
         source.create(topic)
         source.write(topic, {0: [framed(1, payload) for payload in payloads]})
         assert "id 1 belongs to another schema" in mirror(source, target, "--topic", topic, "--once", code=1)
+
+
+def test_the_registry_may_move_before_its_topics(site):
+    (source, theirs), (target, ours) = site(), site()
+    theirs.register("first", '"int"')
+    mirror(source, target, "--once")
+    target.tool(*FORCE)
+    write_order(source, ours)
+    mirror(source, target, "--once")
+    assert has_its_meaning(target)

@@ -35,6 +35,8 @@ final class MirrorSchemas {
     private var isReversed: Bool = false
     /// The target was found to keep its own registry, since the last `refresh`.
     private var isSeparate: Bool = false
+    /// The target's registry continues the source's, so the source's producers may use its new ids.
+    private var isPromoted: Bool = false
     /// A record needs the mirror of `_schemas`, which has not caught up yet.
     private var awaitsRegistry: Bool = false
     private var waiting: [(run: MirrorCopier.HeldRun, marks: Set<SchemaMark>)] = []
@@ -206,7 +208,7 @@ final class MirrorSchemas {
     }
 
     private static func refusal(of topic: String, _ reason: String) -> String {
-        "topic \(topic) could be read with the wrong schema on the target: \(reason). If its consumers keep the source's registry, pass --no-schemas"
+        "topic \(topic) could be read with the wrong schema on the target: \(reason). If its consumers keep the source's registry, or you have imported its schemas, pass --no-schemas"
     }
 
     private func warnOfMissingSchemas(_ topic: String, _ reason: String) {
@@ -261,6 +263,7 @@ final class MirrorSchemas {
         guard isReversed || found != nil else {
             throw MirrorError("the source no longer shows \(TopicName.schemas)", isUnreachable: true)
         }
+        isPromoted = found?.state == .promoted && found?.isRecreated == false
         registry = found?.mirrored.map { [$0] } ?? []
         return registry.isEmpty ? found : nil
     }
@@ -284,11 +287,12 @@ final class MirrorSchemas {
     }
 
     /// Reads what is new in the source's registry.
-    /// - Returns: the target's ids.
+    /// - Returns: the target's ids, unless they mean the same at the source.
     private func refresh() throws -> Set<Int32> {
         isSeparate = false
         if isShared { return [] }
         try load()
+        if isPromoted { return [] }
         // The registry also serves users who may not see its topic.
         if try target.metadata().topics[TopicName.schemas]?.error == .unknownTopicOrPartition { return [] }
         return try target.retrying { try gate.targetIDs() }

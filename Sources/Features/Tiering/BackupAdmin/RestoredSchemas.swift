@@ -74,7 +74,7 @@ final class RestoredSchemas {
 
     private static func error(_ reason: String) -> BackupError {
         BackupError(
-            "\(reason); its records could be read with the wrong schema. If consumers use another registry, pass --no-schemas"
+            "\(reason); its records could be read with the wrong schema. If consumers use another registry, or you have imported the schemas, pass --no-schemas"
         )
     }
 }
