@@ -527,3 +527,23 @@ def test_no_record_is_evicted_while_the_bucket_is_missing(start, bucket):
     time.sleep(2)
     cluster.tool("cluster", "reset-bucket", "--yes")
     assert cluster.values("t") == {0: [b"value"]}
+
+
+@pytest.mark.parametrize("is_object_lost", [False, True])
+def test_a_replica_that_is_behind_the_bucket_keeps_its_log(start, bucket, tmp_path, is_object_lost):
+    cluster = fill(start(), BACKED_UP, [b"older"])
+    cluster.stop()
+    directory = cluster.servers[0].partition_directory("t")
+    behind = shutil.copytree(directory, tmp_path / "behind")
+    cluster.start().write("t", {0: [b"newer"]})
+    wait_restore_point(cluster)
+    cluster.stop()
+    shutil.rmtree(directory)
+    behind.rename(directory)
+    if is_object_lost:
+        max(bucket.glob("*/topics/*/*/*.log")).unlink()
+    cluster.start().write("t", {0: [b"after"]})
+    assert offset(cluster, "t", EARLIEST_LOCAL) == (2 if is_object_lost else 0)
+    if not is_object_lost:
+        cluster.tool("topic", "alter", "t", *GIVE_UP_BUCKET)
+        assert cluster.values("t") == {0: [b"older", b"newer", b"after"]}

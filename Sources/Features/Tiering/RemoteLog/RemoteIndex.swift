@@ -83,6 +83,11 @@ package struct RemoteIndex {
         return states
     }
 
+    /// In which leader epoch the record at `offset` was written.
+    package func epoch(at offset: Offset) throws(RemoteError) -> LeaderEpoch? {
+        try root().epochs.last { $0.start <= offset }?.epoch
+    }
+
     /// Where a leader epoch ended (KIP-279). Nil if no later one is uploaded.
     package func endOffset(of epoch: LeaderEpoch) throws(RemoteError) -> (epoch: LeaderEpoch, offset: Offset)?
     {

@@ -7,7 +7,8 @@ import RemoteLog
 import Vocabulary
 
 /// Rebuilds an elected replica's log from the bucket: all of a compacted log, and of a tiered one the records after
-/// its stable end. Every replica that does so gets the same batches. Runs in the work pool.
+/// its stable end. A tiered log that is only behind is continued. Every replica gets the same batches.
+/// Runs in the work pool.
 final class LogDownload {
     private static let stepBytes: Int = 1 << 20
 
@@ -16,9 +17,11 @@ final class LogDownload {
     private let log: RemoteLogState
     private let now: Timestamp
     private var producers: [ProducerTracker] = []
-    /// Nil while the old log is still there.
+    /// Nil while the old log is unchanged.
     private var next: Offset?
     private var verifiedEnd: Offset = 0
+    /// An object after the end of the old log is missing or corrupt, so that log cannot be continued.
+    private var hasGap: Bool = false
 
     init(_ partition: Partition, epoch: LeaderEpoch, from log: RemoteLogState, now: Timestamp) {
         (self.partition, self.epoch, self.log, self.now) = (partition, epoch, log, now)
@@ -30,8 +33,33 @@ final class LogDownload {
             if partition.logEnd >= log.requiredEnd { return }
             return try begin(after: ProducerTracker(at: log.requiredEnd), compactedEnd: nil)
         }
+        do { try step(manifest, objects) } catch {
+            if case .store = error, producers.isEmpty { hasGap = false }
+            guard error.isDataLoss, let end = next, end < log.evictableEnd else { throw error }
+            (hasGap, next, producers) = (true, nil, [])
+            throw .pending
+        }
+    }
+
+    /// Nil unless the old log ends with the bucket's records. Then it stays, because the bucket may be lost later.
+    private func continuableEnd(_ manifest: RemoteLogState.Manifest, _ index: RemoteIndex) throws(RemoteError)
+        -> Offset?
+    {
+        guard !manifest.isBackup, let reader = partition.reader, case let end = reader.endOffset,
+            max(reader.startOffset, log.start) < end, end < manifest.end,
+            let lastEpoch = reader.history.epoch(at: end + -1), try lastEpoch == index.epoch(at: end + -1)
+        else { return nil }
+        // With a local retention, the missing records may not fit on the disk.
+        let evicts = (try? partition.tier.firstSegment())?.1.evictsUploadedRecords ?? true
+        return evicts && log.evictableEnd - end > end - reader.startOffset ? nil : end
+    }
+
+    private func step(_ manifest: RemoteLogState.Manifest, _ objects: RemoteObjects) throws(RemoteError) {
+        // The whole bucket may be gone, so a cached manifest must not make the old log go.
+        if hasGap { objects.cacheScope = UInt64(truncatingIfNeeded: now.milliseconds) }
         let index = RemoteIndex(partition.key, manifest, objects)
         if producers.isEmpty { producers = try index.producers() }
+        if next == nil, !hasGap { next = try continuableEnd(manifest, index) }
         let from = next ?? log.evictableEnd
         // An old log goes only if all its replacement can be read.
         if next == nil, verifiedEnd < manifest.end, partition.reader?.byteCount ?? 0 > 0 {
