@@ -17,6 +17,7 @@ extension ConsumerGroup {
         if isJoining || request.rackId != nil { member.rackID = request.rackId }
         if request.rebalanceTimeoutMs >= 0 { member.rebalanceTimeoutMs = request.rebalanceTimeoutMs }
         if isJoining || request.serverAssignor != nil { member.assignor = request.serverAssignor }
+        if isJoining { (member.topics, member.pattern) = ([], nil) }
         if let topics = request.subscribedTopicNames { member.topics = Set(topics.map(\.exact)).sorted() }
         if let pattern = request.subscribedTopicRegex {
             member.pattern = pattern.isEmpty ? nil : pattern.exact
@@ -55,7 +56,8 @@ extension ConsumerGroup {
         guard let instance = request.instanceId, let owner = members[instance: instance],
             owner.id.exact != id.exact
         else { return members[id] ?? ConsumerMember(id: id) }
-        if owner.epoch == ConsumerMember.awayEpoch { return replace(owner, by: id) }
+        // A static member of the classic protocol stops without leaving.
+        if owner.epoch == ConsumerMember.awayEpoch || owner.classic != nil { return replace(owner, by: id) }
         throw GroupRefusal(
             .unreleasedInstanceId,
             "Static member \(id) with instance id \(instance) cannot join the group "
@@ -67,6 +69,7 @@ extension ConsumerGroup {
     func admit(_ member: ConsumerMember, owned: PartitionSet?, _ image: ClusterImage) -> ConsumerMember {
         let old = members[member.id]
         let resubscribes = old == nil || old!.topics != member.topics || old!.pattern != member.pattern
+        let previousAssignor = old?.assignor == member.assignor ? nil : assignor
         if old?.hasSameMetadata(as: member) != true { write(member.metadataRecord) }
         members.annotate(member.id) { $0.viewer = member.viewer }
         if member.pattern != nil, resubscribes || topics.needsLookUp(member) {
@@ -80,12 +83,15 @@ extension ConsumerGroup {
             raiseEpoch(because: "\(member.name) \(old == nil ? "joined" : "changed its subscription")")
         } else if haveTopicsChanged {
             raiseEpoch(because: "the metadata of subscribed topics changed")
+        } else if let previousAssignor, previousAssignor != assignor {
+            raiseEpoch(because: "the assignor changed to \(assignor.rawValue)")
         }
         assignIfDue(image)
         let next = reconcile(member, owned, image, resubscribes: resubscribes)
         if old?.hasSameAssignment(as: next) != true { write(next.assignmentRecord) }
         if let timeoutMs = next.revocationTimeoutMs {
-            if timeoutMs >= 0 { setRebalanceTimer(of: next, inMs: timeoutMs, restarts: false) }
+            let isNew = next.revoking.set.isDisjoint(with: member.revoking.set)
+            if timeoutMs >= 0 { setRebalanceTimer(of: next, inMs: timeoutMs, restarts: isNew) }
         } else if member.classic == nil {
             setRebalanceTimer(of: next, inMs: nil)
         }
