@@ -18,6 +18,8 @@ final class SessionExpiry: ControllerPart {
     let proposer: Proposer
     private var tracker: SessionTracker = SessionTracker()
     private var closing: Queue<Closing> = Queue()
+    /// Expired sessions that are losing their znodes in batches. The log shows them as moved to no broker.
+    private var detached: Set<Int64> = []
     /// More sessions are closed once the log is applied up to here.
     private var closedTo: Offset = 0
     private var lastTurn: Instant = Instant(nanoseconds: 0)
@@ -30,6 +32,11 @@ final class SessionExpiry: ControllerPart {
     /// Every client gets a full timeout to find the new leader.
     func activate() {
         (tracker, lastTurn) = (SessionTracker(state.coordination.sessions.values, at: now), now)
+        detached = Set(state.coordination.sessions.values.lazy.filter { $0.broker == .none }.map(\.id))
+        for id in detached.sorted() {
+            forget(id)
+            closing.append((id, nil, .nobody))
+        }
     }
 
     func track(_ session: Session) { tracker.add(session.id, timeoutMs: session.timeoutMs, at: now) }
@@ -60,6 +67,9 @@ final class SessionExpiry: ControllerPart {
 
     /// Decides a client's command, and tracks the session if the command creates or resumes one.
     func decide(_ command: CoordinationCommand, for requester: Asker) {
+        if case .moveSession(let id, _, _, _) = command, detached.contains(id) {
+            return carryOut(.refuse(.sessionExpired), for: requester)
+        }
         carryOut(proposer.decide(command), for: requester)
     }
 
@@ -92,6 +102,7 @@ final class SessionExpiry: ControllerPart {
         let decision = proposer.decide(.closeSession(id: session.id, broker: session.broker))
         guard case .commit = decision else { return carryOut(decision, for: session.requester) }
         forget(session.id)
+        detached.remove(session.id)
         let fencing = owner.flatMap {
             try? state.metadata.decide(.fenceBroker($0.id, epoch: $0.epoch), at: turn.now.timestamp)
         }
@@ -113,11 +124,19 @@ final class SessionExpiry: ControllerPart {
                 closeNow(session)
                 removals += count + 8
             } else {
+                if session.broker == nil, let known { detach(known) }
                 removals += removeEphemerals(of: session.id)
                 closing.append(session)
             }
         }
         if removals > 0 { closedTo = proposer.nextOffset }
+    }
+
+    /// No controller may resume a session that has lost some of its znodes.
+    private func detach(_ session: Session) {
+        let move = CoordinationCommand.moveSession(
+            id: session.id, password: session.password, timeoutMs: session.timeoutMs, broker: .none)
+        if proposer.proposeIfAccepted(move) { detached.insert(session.id) }
     }
 
     private func removeEphemerals(of session: Int64) -> Int {
