@@ -107,6 +107,10 @@ package final class SchemaGate {
         do {
             let found = try transfer.target.schema(
                 mark.tag, near: FieldDecoder.subject(of: topic, isKey: mark.isKey, context: nil))
+            // A registry in this mode issues no ids, so the operator has imported the source's.
+            if try transfer.target.settings(of: found.subject).mode == "IMPORT" {
+                return waive([mark], of: topic)
+            }
             reader = try transfer.target.parse(found.source, of: found.subject).schema
         } catch let failure as RegistryFailure {
             if failure.isTemporary { throw ClientError.unreachable(failure.description) }
