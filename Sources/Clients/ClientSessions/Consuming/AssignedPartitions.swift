@@ -205,6 +205,11 @@ package final class AssignedPartitions {
         checkpoints.filter { slots[$0]?.isSuperseded($1) == false }
     }
 
+    /// Without a confirmation, the group may have either offset.
+    func willCommit(_ checkpoints: Checkpoints) {
+        for place in checkpoints.keys { slots[place]?.needsRenewal = true }
+    }
+
     func didCommit(_ checkpoints: Checkpoints) {
         for (place, checkpoint) in valid(checkpoints) { slots[place]?.didCommit(checkpoint) }
     }

@@ -21,6 +21,7 @@ struct OffsetStore {
             partitions.newest(owned), owned.count < checkpoints.count ? SessionError.moved : nil
         )
         if valid.isEmpty { return finish(conflict) }
+        partitions.willCommit(valid)
         let call = OffsetCommitRequest.call(for: group.name, member: member, valid, topicIDs: ids) {
             ($0.committedOffset, $0.committedLeaderEpoch) = ($1.position.offset, $1.position.leaderEpoch)
         }

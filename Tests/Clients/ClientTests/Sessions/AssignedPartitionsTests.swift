@@ -327,6 +327,19 @@ final class AssignedPartitionsTests {
         #expect(partitions.position(of: other)?.offset == (isRecreated ? nil : 7))
     }
 
+    @Test func `a seek back to the known offset undoes an unconfirmed commit`() throws {
+        partitions.seek(place, to: .offset(50))
+        let store = OffsetStore(
+            group: try #require(settings.group), partitions: partitions, channel: CoordinatorChannel(),
+            reports: SessionReports())
+        store.commit(
+            partitions.checkpoints(includesUnprocessed: true), as: nil, fail: { _, _ in }, then: { _ in })
+        partitions.seek(place, to: .offset(10))
+        #expect(processed?.offset == 10)
+        partitions.didCommit(partitions.checkpoints(includesUnprocessed: false))
+        #expect(processed == nil)
+    }
+
     @Test func `one read joins small fetches`() throws {
         for offset: Int64 in 13...15 { fetch([offset..<offset + 1]) }
         #expect(try read(4) == [11, 12, 13, 14] && read(4) == [15])
