@@ -37,6 +37,11 @@ package final class AssignedPartitions {
             ?? seeks.keys.filter(chosen.contains).min()
     }
 
+    /// A commit would leave these out, as it can after a failed transaction.
+    var seeksAwaitingLookup: [TopicPartition] {
+        places { $0.lookup != nil && $0.hasUncommittedMove && !$0.isRevoked }
+    }
+
     var unconfirmed: (place: TopicPartition, offset: Int64)? {
         held.first { $0.processed != $0.position && slots[$0.place] === $0 }.map {
             ($0.place, $0.processed?.offset ?? -1)

@@ -47,7 +47,10 @@ package final class ConsumerSession: ClientSession {
         partitions.isDrained && client.consumer.isFinished && !fetcher.hasFailures
     }
     package var groupProblem: (error: ClientError, since: Instant)? { group?.problem }
-    package var unresolvedSeek: TopicPartition? { partitions.unresolvedSeek(expecting: chosen) }
+    package var unresolvedSeek: TopicPartition? {
+        partitions.unresolvedSeek(expecting: chosen)
+            ?? partitions.seeksAwaitingLookup.first { cluster.view[$0] != nil }
+    }
     package var hasFailures: Bool { !failures.isEmpty }
     package var hasWaiter: Bool { waiter != nil }
 
@@ -132,9 +135,7 @@ package final class ConsumerSession: ClientSession {
         let valid = partitions.valid(checkpoints)
         if isCommitted { partitions.didCommit(valid) } else { client.cluster.refresh() }
         _ = partitions.takeLoss()
-        let doubtful = checkpoints.keys.filter {
-            valid[$0] == nil || !isCommitted && offsets?.expected[$0] != nil
-        }
+        let doubtful = checkpoints.keys.filter { !isCommitted || valid[$0] == nil }
         partitions.rewind(doubtful, includesUncommitted: !isCommitted)
     }
 

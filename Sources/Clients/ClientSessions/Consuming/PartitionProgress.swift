@@ -47,6 +47,7 @@ final class PartitionProgress {
     }
     var isHeld: Bool { firstUnprocessed != nil }
     var hasUncommitted: Bool { firstUncommitted != nil }
+    var hasUncommittedMove: Bool { serial > max(serials.lowerBound, committedSerial) }
 
     // MARK: - Reading
 
