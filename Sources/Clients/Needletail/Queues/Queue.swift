@@ -107,13 +107,25 @@ public final class Queue: Sendable {
         let name = "share.auto.offset.reset"
         try await Admin(configuration).run(about: group) {
             [group, topic, logger = configuration.logger] connection in
-            func isSet(at route: AdminRoute) throws -> Bool {
+            func isSet(in configs: [DescribeConfigsResponse.DescribeConfigsResourceResult]) -> Bool {
                 // 8 is the source of a group's own values.
-                try connection.configs(AdminRequests.groupResource, group, from: route)
-                    .contains { $0.name == name && $0.configSource == 8 }
+                configs.contains { $0.name == name && $0.configSource == 8 }
+            }
+            func isSet(at route: AdminRoute) throws -> Bool {
+                isSet(in: try connection.configs(AdminRequests.groupResource, group, from: route))
+            }
+            // Another worker may just have set it. A broker that is down must not stop the workers of an old queue.
+            func checkRespondingBrokers() throws {
+                let call = MessageCall(AdminRequests.describeConfigs(AdminRequests.groupResource, [group]))
+                let results = try connection.exchange(
+                    connection.runningBrokers.map { (call, .broker($0)) }, withinMs: 2000)
+                for case .success(let response) in results
+                where !isSet(in: response.results.flatMap(\.configs)) {
+                    throw ClientError.timedOut
+                }
             }
             do {
-                if try isSet(at: .controller) { return }
+                if try isSet(at: .controller) { return try connection.retrying(checkRespondingBrokers) }
                 try connection.alter(AdminRequests.alterGroupConfigs(group, set: [(name, "earliest")]))
                 try connection.retrying {
                     guard try connection.runningBrokers.allSatisfy({ try isSet(at: .broker($0)) }) else {
