@@ -6,7 +6,7 @@ import time
 import pytest
 
 from broker import eventually
-from jute import Closed, EPHEMERAL, SEQUENTIAL, Reader, Session, create_body, flag, i32, text
+from jute import Closed, EPHEMERAL, SEQUENTIAL, Reader, Session, create_body, flag, i32, multi_body, text
 
 
 @pytest.fixture
@@ -365,3 +365,21 @@ def test_containers_and_ttl_nodes_go_when_empty(make_ensemble):
     assert str(session.wait_event(5)) == "NodeDeleted /c"
     assert session.exists("/long") is not None
     assert session.exists("/unused") is not None, "a container that never had a child stays"
+
+
+def test_a_session_that_has_begun_to_lose_its_znodes_cannot_be_resumed(address, chroot):
+    def request(session, operation, body):
+        session.xid += 1
+        session.send(i32(session.xid) + i32(operation) + body)
+        assert session.frame()[12:16] == i32(0)
+
+    owner = Session(address, 4000)
+    owner.create(chroot)
+    for first in range(0, 10_000, 500):
+        request(owner, 14, multi_body([(1, create_body(f"{chroot}/{n}", flags=EPHEMERAL)) for n in range(first, first + 500)]))
+    watcher = Session(address, 10_000)
+    request(watcher, 8, text(chroot) + flag(True))
+    owner.socket.close()
+    assert chroot.encode() in watcher.frame()
+    assert Session(address, 4000, (owner.id, owner.password)).expired
+    watcher.close()
