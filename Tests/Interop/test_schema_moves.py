@@ -236,7 +236,7 @@ def test_a_key_stops_at_an_id_that_only_the_target_has(site, tmp_path):
     wait_restore_point(source)
     restore = ("topic", "restore", "orders", "--as", "copy", "--from", f"file://{tmp_path}/a")
     assert "the schema id 1" in target.tool(*restore, code=1)
-    ours.call("PUT", "mode?force=true", {"mode": "IMPORT"})
+    ours.call("PUT", "mode", {"mode": "IMPORT"}, force="true")
     mirror(source, target, "--once")
     assert bounds(target, "orders") == (0, 1)
 

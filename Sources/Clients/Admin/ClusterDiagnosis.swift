@@ -90,7 +90,9 @@ package struct ClusterDiagnosis {
         where messages.insert(problem.message).inserted {
             // Older brokers send no remedy.
             let remedy =
-                problem.remedy.isEmpty ? "See the broker's log, and remove the cause." : problem.remedy
+                problem.remedy.isEmpty
+                ? "See 'Failures' in docs/tiered-storage.md, or run this command with that broker's older binary, which has the remedy."
+                : problem.remedy
             problems.append(Finding(code: problem.code, message: problem.message, remedy: remedy))
         }
         checkInternalTopics()
