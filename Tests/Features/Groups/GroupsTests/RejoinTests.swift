@@ -1,3 +1,4 @@
+import Coordinators
 import Messages
 import Testing
 import Vocabulary
