@@ -7,7 +7,7 @@ import pytest
 
 from broker import ROOT
 
-ROWS = re.findall(r'^    Module\("([\w/]+)".*?(?:uses: "(.*)")?\),$', (ROOT / "Package.swift").read_text(), re.MULTILINE)
+ROWS = re.findall(r'(?m)^    Module\("([\w/]+)".*?(?:uses: "(.*)")?\),$', (ROOT / "Package.swift").read_text())
 USES = {path: set(uses.split()) for path, uses in ROWS if not path.endswith("Tests")}
 PATHS = {path.split("/")[-1]: path for path in USES}
 LAYERS = {"Base": 0, "Protocol": 1, "Storage": 2, "Cluster": 3, "Broker": 3, "Features": 4, "Clients": 4, "Host": 4}
@@ -54,7 +54,7 @@ def test_few_modules_name_the_types_of_a_feature(feature):
         own |= {path: f"{path}/Remote" for path in ("Cluster/Metadata", "Broker/Partitions")}
     naming = set()
     for module, directory in own.items():
-        types = set(re.findall(r"^package (?:final )?(?:struct|class|enum|protocol) (\w+)", source(directory), re.MULTILINE))
+        types = set(re.findall(r"(?m)^package (?:final )?(?:struct|class|enum|protocol) (\w+)", source(directory)))
         users = [module, *(path for path, uses in USES.items() if module.split("/")[-1] in uses)]
         naming |= {path for path in users if types.intersection(re.findall(r"\w+", source(path)))}
     outside = {path for path in naming if not path.startswith(f"Features/{feature}/")}
