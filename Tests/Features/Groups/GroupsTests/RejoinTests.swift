@@ -57,6 +57,7 @@ struct RejoinTests {
 
     @Test func `a static member does not inherit its former pattern`() {
         let first = beat("old", instance: "i") { $0.subscribedTopicRegex = "u" }
+        fixture.sleep(ms: 1)
         #expect(beat("old", epoch: first.memberEpoch, instance: "i").assignment?.topicPartitions.count == 2)
         beat("old", epoch: -2, instance: "i")
         #expect(beat("new", instance: "i").assignment?.topicPartitions.count == 1)
