@@ -14,10 +14,13 @@ import PackageDescription
 
 enum Kind { case library, c, cxx(links: String), system(pkgConfig: String, apt: String), program }
 
-/// The optimizer takes three quarters of a module's compile time in a release build. See docs/contributing.md.
+/// The optimizer takes three quarters of a module's compile time in a release build. See docs/internals/contributing.md.
 enum Optimization {
     /// For code that runs per record, batch or request.
     case speed
+    /// The same, and other modules can inline its code. Otherwise they call even the operators of `package` types through
+    /// protocol tables, and copy a whole struct to read one field.
+    case inlined
     /// For the control plane, and for code whose time goes into fsyncs and round trips.
     case size
     /// The same without specialized generics, which take half of the compile time. For code off the path of records.
@@ -31,8 +34,11 @@ enum Optimization {
     var flags: [String] {
         switch self {
         case .speed: []
+        case .inlined: isRoot ? ["-enable-cmo-everything"] : []
         case .size: ["-Osize", "-Xllvm", "-sil-disable-pass=\(Self.loopPasses)"]
-        case .cold: ["-Osize", "-Xllvm", "-sil-disable-pass=\(Self.loopPasses),generic-specializer"]
+        // Without the specializer, capture-prop gives one symbol to a generic closure's copies for different types.
+        // Int64(text) can then run the parser of Int32.
+        case .cold: ["-Osize", "-Xllvm", "-sil-disable-pass=\(Self.loopPasses),generic-specializer,capture-prop"]
         case .off: ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"]
         }
     }
@@ -79,9 +85,10 @@ let modules: [Module] = [
     Module("Base/Configuration", optimize: .size, uses: "Vocabulary"),
     Module("Base/Cryptography", optimize: .size, uses: "CCrypto Vocabulary"),
     Module("Base/JSONValues", uses: "CJansson Vocabulary"),
-    Module("Base/Ports"),
+    Module("Base/Ports", optimize: .inlined),
     Module("Base/SystemCalls", uses: "CSystemCalls"),
-    Module("Base/Vocabulary"),
+    Module("Base/TreeUpdates", uses: "HashTreeCollections"),
+    Module("Base/Vocabulary", optimize: .inlined),
 
     Module("Protocol/Authentication", optimize: .size, uses: "Cryptography Vocabulary"),
     Module("Protocol/CLZ4", kind: .system(pkgConfig: "liblz4", apt: "liblz4-dev")),
@@ -91,36 +98,40 @@ let modules: [Module] = [
     Module("Protocol/MessageTestSupport", optimize: .off, uses: "Messages Wire"),
     Module("Protocol/Messages", optimize: .size, data: "Schemas", uses: "Vocabulary Wire"),
     Module("Protocol/Records", uses: "CChecksums CLZ4 CSnappy CZlib CZstd Vocabulary"),
-    Module("Protocol/Wire", uses: "Vocabulary"),
+    Module("Protocol/Wire", optimize: .inlined, uses: "Vocabulary"),
     Module("Protocol/ZooKeeper", uses: "Vocabulary Wire"),
 
     Module("Storage/CommitLog", uses: "Journal Ports Records Vocabulary"),
-    Module("Storage/Journal", uses: "Ports Records Vocabulary"),
+    Module("Storage/Journal", optimize: .inlined, uses: "Ports Records Vocabulary"),
     Module("Storage/SimulatedDisk", uses: "Ports Vocabulary"),
 
     Module("Cluster/Consensus", uses: "Vocabulary"),
     Module("Cluster/Controller", optimize: .size, uses: "Configuration CoreProperties HashTreeCollections Metadata Vocabulary"),
     Module("Cluster/Coordination", optimize: .size, uses: "HashTreeCollections Vocabulary"),
     Module("Cluster/CoreProperties", optimize: .off, uses: "Configuration"),
-    Module("Cluster/Metadata", optimize: .size, uses: "Configuration CoreProperties HashTreeCollections Vocabulary"),
-    Module("Cluster/MetadataLog", optimize: .size, uses: "BrokerRuntime CommitLog Consensus Controller Coordination Metadata Partitions Ports Records Vocabulary"),
+    Module("Cluster/Metadata", optimize: .size, uses: "Configuration CoreProperties HashTreeCollections TreeUpdates Vocabulary"),
+    Module("Cluster/MetadataLog", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Consensus Controller Coordination CoreProperties Metadata Partitions Ports Records Vocabulary"),
     Module("Cluster/Peers", optimize: .size, uses: "Authentication BrokerRuntime Consensus Coordination Metadata MetadataLog Vocabulary"),
     Module("Cluster/Quorum", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Consensus Controller Coordination CoreProperties Cryptography HashTreeCollections Metadata MetadataLog Partitions Peers Ports Vocabulary"),
 
     Module("Broker/AdminAPIs", optimize: .off, uses: "BrokerCore BrokerRuntime Configuration Consensus CoreProperties HashTreeCollections LogMaintenance Messages Metadata Partitions Peers Ports Quorum Replicas Requests Vocabulary"),
-    Module("Broker/BrokerCore", uses: "BrokerRuntime CommitLog Configuration LogMaintenance Metadata Partitions Ports Quorum Replicas Replication Requests Vocabulary"),
-    Module("Broker/BrokerRuntime", uses: "Authentication CommitLog Configuration CoreProperties Cryptography HashTreeCollections Messages Metadata Partitions Ports Principals Vocabulary Wire"),
+    Module("Broker/BrokerCore", optimize: .inlined, uses: "BrokerRuntime CommitLog Configuration LogMaintenance Metadata Partitions Ports Quorum Replicas Replication Requests Vocabulary"),
+    Module("Broker/BrokerRuntime", optimize: .inlined, uses: "Authentication CommitLog Configuration CoreProperties Cryptography HashTreeCollections Messages Metadata Partitions Ports Principals Vocabulary Wire"),
     Module("Broker/ClusterAPIs", uses: "BrokerCore BrokerRuntime Configuration HashTreeCollections Messages Metadata Partitions Ports Requests Vocabulary"),
     Module("Broker/CoordinatorRuntime", uses: "BrokerRuntime CommitLog Coordinators Messages Metadata Partitions Records Replication Requests Vocabulary Wire"),
     Module("Broker/Coordinators", uses: "CRegex HeapModule Messages Metadata Vocabulary Wire"),
     Module("Broker/LogMaintenance", optimize: .cold, uses: "BrokerRuntime CommitLog Configuration CoreProperties HashTreeCollections Metadata Partitions Ports Records Replicas Vocabulary"),
-    Module("Broker/Partitions", uses: "CommitLog HashTreeCollections Journal Metadata Ports Records Vocabulary"),
+    Module("Broker/Partitions", optimize: .inlined, uses: "CommitLog HashTreeCollections Journal Metadata Ports Records Vocabulary"),
     Module("Broker/Principals", optimize: .cold, uses: "Authentication CRegex Cryptography JSONValues Vocabulary"),
-    Module("Broker/ProduceFetch", uses: "BrokerCore BrokerRuntime Client CommitLog Configuration Coordinators CoreProperties HashTreeCollections Messages Metadata Partitions Ports Records RemoteLog RemoteReads Replication Requests Vocabulary Wire"),
+    Module("Broker/ProduceFetch", uses: "BrokerCore BrokerRuntime Client CommitLog Configuration Coordinators CoreProperties HashTreeCollections Journal Messages Metadata Partitions Ports Records RemoteLog RemoteReads Replication Requests Vocabulary Wire"),
     Module("Broker/Replicas", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Controller CoreProperties HashTreeCollections Journal Metadata Partitions Ports Records Vocabulary"),
-    Module("Broker/Replication", uses: "BrokerRuntime Client CommitLog Configuration CoreProperties HashTreeCollections Journal Messages Metadata Partitions Ports Records Requests Vocabulary Wire"),
-    Module("Broker/Requests", uses: "Authentication BrokerRuntime Client Configuration Cryptography HashTreeCollections Messages Metadata Partitions Ports Vocabulary Wire"),
+    Module("Broker/Replication", optimize: .inlined, uses: "BrokerRuntime Client CommitLog Configuration CoreProperties HashTreeCollections Journal Messages Metadata Partitions Ports Records Requests Vocabulary Wire"),
+    Module("Broker/Requests", optimize: .inlined, uses: "Authentication BrokerRuntime Client Configuration Cryptography HashTreeCollections Messages Metadata Partitions Ports Vocabulary Wire"),
 
+    Module("Features/Balancing/BalancePlanner", uses: "Metadata Vocabulary"),
+    Module("Features/Balancing/Balancing", optimize: .size, uses: "BalancePlanner Configuration CoreProperties HashTreeCollections Messages Metadata Vocabulary"),
+    Module("Features/Balancing/BalancingAPIs", optimize: .cold, uses: "BalancePlanner Balancing BrokerCore BrokerRuntime CommitLog Configuration CoreProperties HashTreeCollections Messages Metadata Partitions Replicas Requests Vocabulary"),
+    Module("Features/Balancing/BalancingAdmin", optimize: .off, uses: "Admin BalancePlanner Balancing Client Configuration Messages Metadata Vocabulary"),
     Module("Features/Groups/GroupAPIs", uses: "BrokerCore BrokerRuntime Client CommitLog Configuration CoordinatorRuntime Coordinators Groups HashTreeCollections Messages Metadata Partitions Records Replication Requests Vocabulary Wire"),
     Module("Features/Groups/Groups", optimize: .size, uses: "Configuration Coordinators CoreProperties HashTreeCollections HeapModule Messages Metadata Vocabulary Wire"),
     Module("Features/Health/HealthChecks", optimize: .cold, uses: "BrokerRuntime Configuration Consensus Controller CoreProperties HashTreeCollections Metadata MetadataLog Partitions Peers Ports Quorum Vocabulary"),
@@ -135,13 +146,14 @@ let modules: [Module] = [
     Module("Features/Schemas/SchemaAPIs", uses: "BrokerCore BrokerRuntime Client CommitLog Configuration CoreProperties Cryptography HashTreeCollections Messages Metadata Partitions ProduceFetch Records Replicas Replication Requests SchemaConfiguration SchemaModel SchemaRegistry Schemas Vocabulary"),
     Module("Features/Schemas/SchemaConfiguration", optimize: .size, uses: "Configuration CoreProperties HashTreeCollections Metadata Vocabulary"),
     Module("Features/Schemas/SchemaModel"),
-    Module("Features/Schemas/SchemaRegistry", uses: "Cryptography HashTreeCollections JSONValues Messages SchemaModel Schemas Vocabulary"),
+    Module("Features/Schemas/SchemaRegistry", uses: "Cryptography HashTreeCollections JSONValues Messages SchemaModel Schemas TreeUpdates Vocabulary"),
     Module("Features/Schemas/Schemas", uses: "AvroSchemas JSONSchemas ProtobufSchemas SchemaModel"),
-    Module("Features/Security/SecurityAPIs", optimize: .off, uses: "Authentication BrokerCore BrokerRuntime Configuration Cryptography Messages Metadata Replicas Requests Vocabulary"),
+    Module("Features/Security/SecurityAPIs", optimize: .off, uses: "Authentication BrokerCore BrokerRuntime Configuration Cryptography Messages Metadata Replicas Requests SecurityConfiguration Vocabulary"),
+    Module("Features/Security/SecurityConfiguration", optimize: .off, uses: "Configuration TLS"),
     Module("Features/Telemetry/ClientAPIs", optimize: .off, uses: "BrokerCore BrokerRuntime Configuration Messages Metadata Partitions Records Replicas Requests Telemetry Vocabulary"),
     Module("Features/Telemetry/Telemetry", optimize: .cold, uses: "Configuration Coordinators HashTreeCollections HeapModule JSONValues Messages Metadata ProtobufSchemas Records Vocabulary"),
     Module("Features/Tiering/BackupAdmin", optimize: .off, uses: "Admin Client Configuration CoreProperties Messages Metadata Records SchemaClient SchemaRegistry Vocabulary"),
-    Module("Features/Tiering/RemoteLog", optimize: .size, uses: "CommitLog Configuration CoreProperties HashTreeCollections Metadata Ports Records Vocabulary"),
+    Module("Features/Tiering/RemoteLog", optimize: .size, uses: "CommitLog Configuration CoreProperties HashTreeCollections Metadata Ports Records StoreConfiguration Vocabulary"),
     Module("Features/Tiering/RemoteReads", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Metadata Partitions Ports Records RemoteLog Requests Vocabulary"),
     Module("Features/Tiering/RemoteTransfers", optimize: .cold, uses: "BrokerRuntime CommitLog Configuration CoreProperties HashTreeCollections LogMaintenance Metadata Partitions Ports Records RemoteLog RemoteReads Replicas Replication Requests Vocabulary"),
     Module("Features/Tiering/Tiering", optimize: .cold, uses: "BrokerCore BrokerRuntime CommitLog Configuration Coordination Cryptography GroupAPIs HashTreeCollections Messages Metadata Partitions Ports RemoteLog RemoteReads RemoteTransfers Replicas Replication Requests TransactionAPIs Vocabulary ZnodeArchive Znodes"),
@@ -151,19 +163,20 @@ let modules: [Module] = [
     Module("Features/Znodes/Znodes", uses: "Authentication BrokerCore BrokerRuntime CCrypto Configuration Consensus Coordination Cryptography HashTreeCollections Metadata MetadataLog Partitions Peers Quorum Vocabulary Wire ZooKeeper"),
 
     Module("Host/CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
-    Module("Host/ConfigSources", optimize: .off, uses: "Authentication Configuration HTTPClients JSONValues Metadata Platform Principals TLS Vocabulary"),
+    Module("Host/ConfigSources", optimize: .off, uses: "Authentication Configuration HTTPClients JSONValues Metadata Platform Principals SecurityConfiguration TLS Vocabulary"),
     Module("Host/HTTPClients", optimize: .size, uses: "Platform TLS Vocabulary"),
     Module("Host/HTTPServing", uses: "CEvent Host Platform TLS Vocabulary"),
     Module("Host/Host", uses: "Assembly BrokerCore BrokerRuntime CLinux Logging Metadata Partitions Platform Ports TLS Vocabulary"),
-    Module("Host/ObjectStores", optimize: .size, uses: "CExpat CLinux Cryptography HTTPClients JSONValues Platform Ports TLS Vocabulary"),
+    Module("Host/ObjectStores", optimize: .size, uses: "CExpat CLinux Configuration Cryptography HTTPClients JSONValues Platform Ports StoreConfiguration TLS Vocabulary"),
     Module("Host/Platform", optimize: .size, uses: "Logging SystemCalls Vocabulary"),
-    Module("Host/TLS", optimize: .size, uses: "CSSL SystemCalls"),
+    Module("Host/StoreConfiguration", optimize: .off, uses: "Configuration"),
+    Module("Host/TLS", optimize: .size, uses: "CSSL Configuration SystemCalls"),
 
-    Module("Server/Assembly", optimize: .size, uses: "AdminAPIs BrokerCore BrokerRuntime ClientAPIs ClusterAPIs CommitLog Configuration GroupAPIs HealthChecks Journal LinkMonitoring Metadata Partitions Ports ProduceFetch Quorum Replicas Requests SchemaAPIs SecurityAPIs ShareAPIs Tiering TransactionAPIs Vocabulary Znodes"),
+    Module("Server/Assembly", optimize: .size, uses: "AdminAPIs BalancingAPIs BrokerCore BrokerRuntime ClientAPIs ClusterAPIs CommitLog Configuration GroupAPIs HealthChecks Journal LinkMonitoring Metadata MetadataLog Partitions Ports ProduceFetch Quorum Replicas Requests SchemaAPIs SecurityAPIs ShareAPIs Tiering TransactionAPIs Vocabulary Znodes"),
     Module("Server/CAssets", kind: .c, data: "console report openapi.json"),
     Module("Server/CSearch", kind: .c),
-    Module("Server/Server", optimize: .off, uses: "Assembly Authentication BrokerCore BrokerRuntime CLinux CommitLog ConfigSources Configuration CoreProperties Cryptography HTTPClients HTTPServing Host Logging Messages Metadata MetadataLog ObjectStores Partitions Platform Ports Principals Replicas SchemaConfiguration SecurityAPIs TLS Telemetry Vocabulary Znodes"),
-    Module("Server/WebConsole", optimize: .cold, uses: "Admin Authentication BrokerCore BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Configuration Coordination CoreProperties Cryptography HTTPClients HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions PlacementAdmin Platform Records SchemaAPIs SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares Telemetry Vocabulary Wire Znodes"),
+    Module("Server/Server", optimize: .off, uses: "Assembly Authentication BrokerCore BrokerRuntime CLinux CommitLog ConfigSources Configuration CoreProperties Cryptography HTTPClients HTTPServing Host Logging Messages Metadata MetadataLog ObjectStores Partitions Platform Ports Principals Replicas SchemaConfiguration SecurityConfiguration StoreConfiguration TLS Telemetry Vocabulary Znodes"),
+    Module("Server/WebConsole", optimize: .cold, uses: "Admin Authentication BalancePlanner Balancing BalancingAdmin BrokerCore BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Configuration Coordination CoreProperties Cryptography HTTPClients HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions Platform Records SchemaAPIs SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares Telemetry Vocabulary Wire Znodes"),
 
     Module("Clients/Admin", optimize: .off, uses: "Client Messages Records Vocabulary Wire"),
     Module("Clients/Client", optimize: .size, uses: "Authentication Cryptography Messages Records Vocabulary Wire ZooKeeper"),
@@ -173,24 +186,25 @@ let modules: [Module] = [
     Module("Clients/Needletail", uses: "Admin Authentication Client ClientSessions ClientSockets Logging Messages Platform Records TLS Vocabulary Wire ZooKeeper"),
     Module("Clients/NeedletailLifecycle", uses: "Needletail ServiceLifecycle"),
     Module("Clients/NeedletailMetrics", uses: "CoreMetrics Needletail"),
-    Module("Clients/PlacementAdmin", optimize: .cold, uses: "Admin Client Configuration Messages Metadata Vocabulary Wire"),
+    Module("Clients/PlacementAdmin", optimize: .cold, uses: "Admin Client Messages Metadata Vocabulary Wire"),
     Module("Clients/SchemaClient", optimize: .size, uses: "Admin Client ClientRuntime JSONValues Messages Records SchemaModel SchemaRegistry Schemas Vocabulary"),
     Module("Clients/SecurityAdmin", optimize: .off, uses: "Admin Authentication Client Cryptography Messages Metadata Vocabulary"),
 
-    Module("Tools/BenchLoad", uses: "Client ClientRuntime Histogram Messages Records TLS Vocabulary Wire ZooKeeper"),
-    Module("Tools/BenchTool", optimize: .off, uses: "Admin ArgumentParser Authentication BenchLoad CAssets CJansson CLinux CVersion Client ClientRuntime ClientSockets CommandSupport Cryptography JSONValues Messages Platform Vocabulary ZooKeeper"),
+    Module("Tools/BenchLoad", uses: "Client ClientRuntime ClientSessions Messages Records TLS Vocabulary Wire ZooKeeper"),
+    Module("Tools/BenchTool", optimize: .off, uses: "Admin ArgumentParser Authentication BenchLoad CAssets CJansson CLinux CVersion CYAML Client ClientRuntime ClientSessions ClientSockets CommandSupport ConfigSources Cryptography JSONValues Messages Platform Vocabulary ZooKeeper"),
     Module("Tools/CSingleThread", kind: .c),
+    Module("Tools/CYAML", kind: .system(pkgConfig: "yaml-0.1", apt: "libyaml-dev")),
     Module("Tools/CommandSupport", optimize: .off, uses: "Admin ArgumentParser Authentication Client ClientRuntime ClientSessions ClientSockets ConfigSources Configuration CoreProperties JSONValues Messages Metadata Records SecurityAdmin TLS Vocabulary Wire ZooKeeper"),
     Module("Tools/MirrorCopy", uses: "Admin Client Messages Records Vocabulary Wire"),
     Module("Tools/MirrorTool", optimize: .off, uses: "Admin ArgumentParser Assembly BrokerRuntime Client ClientRuntime CommandSupport ConfigSources Configuration Coordinators CoreProperties HTTPServing Host JSONValues Messages Metadata MirrorCopy Platform Records SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares TLS Vocabulary Wire"),
     Module("Tools/QueueTool", optimize: .cold, uses: "Admin ArgumentParser CLinux Client ClientRuntime ClientSessions CommandSupport Configuration CoreProperties JSONValues Messages Metadata Records Shares Vocabulary"),
     Module("Tools/SchemaGenerator", optimize: .off),
     Module("Tools/SchemaTool", optimize: .off, uses: "ArgumentParser Client ClientRuntime CommandSupport JSONValues Records SchemaClient SchemaModel Schemas Vocabulary"),
-    Module("Tools/needletail", kind: .program, optimize: .off, uses: "Admin ArgumentParser Assembly Authentication BackupAdmin BenchTool BrokerRuntime CLinux CVersion Client ClientRuntime ClientSessions CommandSupport CommitLog ConfigSources Configuration Coordination Cryptography HTTPClients Host JSONValues Logging Messages Metadata MetadataLog MirrorTool ObjectStores PlacementAdmin Platform Ports Principals QueueTool Records RemoteLog SchemaTool SecurityAdmin Server TLS Telemetry Vocabulary WebConsole Wire ZnodeArchive ZooKeeper"),
+    Module("Tools/needletail", kind: .program, optimize: .off, uses: "Admin ArgumentParser Assembly Authentication BackupAdmin BalancePlanner Balancing BalancingAdmin BenchTool BrokerRuntime CLinux CVersion Client ClientRuntime ClientSessions CommandSupport CommitLog ConfigSources Configuration Coordination Cryptography HTTPClients Host JSONValues Logging Messages Metadata MetadataLog MirrorTool ObjectStores PlacementAdmin Platform Ports Principals QueueTool Records RemoteLog SchemaTool SecurityAdmin Server TLS Telemetry Vocabulary WebConsole Wire ZnodeArchive ZooKeeper"),
     Module("Tools/schemagen", kind: .program, optimize: .off, uses: "SchemaGenerator"),
     Module("Tools/simulate", kind: .program, optimize: .off, uses: "ArgumentParser Simulation Vocabulary CSingleThread"),
 
-    Module("Simulation", optimize: .size, uses: "Admin Assembly Authentication BackupAdmin BrokerCore BrokerRuntime Client ClientSessions CommitLog Configuration Coordinators Cryptography HashTreeCollections JSONValues Messages Metadata MetadataLog MirrorCopy MirrorTool Partitions PlacementAdmin Ports Quorum Records RemoteLog RemoteReads ShareAPIs SimulatedDisk Tiering Vocabulary Wire ZooKeeper"),
+    Module("Simulation", optimize: .size, uses: "Admin Assembly Authentication BackupAdmin BalancePlanner Balancing BalancingAdmin BrokerCore BrokerRuntime Client ClientSessions CommitLog Configuration Coordinators CoreProperties Cryptography HashTreeCollections JSONValues Messages Metadata MetadataLog MirrorCopy MirrorTool Partitions PlacementAdmin Ports Quorum Records RemoteLog RemoteReads ShareAPIs SimulatedDisk Tiering Vocabulary Wire ZooKeeper"),
 ]
 
 let tests: [Module] = [
@@ -205,8 +219,10 @@ let tests: [Module] = [
     Module("Storage/JournalTests", uses: "Journal Ports SimulatedDisk Vocabulary"),
     Module("Cluster/ConsensusTests", data: "Transcripts", uses: "Consensus Vocabulary"),
     Module("Cluster/CoordinationTests", data: "Golden", uses: "Coordination HashTreeCollections Vocabulary"),
-    Module("Cluster/MetadataTests", uses: "Assembly Configuration Controller CoreProperties HashTreeCollections Metadata PlacementAdmin Vocabulary"),
+    Module("Cluster/MetadataTests", uses: "Assembly Configuration Controller CoreProperties HashTreeCollections Metadata Vocabulary"),
     Module("Broker/BrokerTests", uses: "AdminAPIs Assembly Authentication BrokerCore BrokerRuntime Client ClusterAPIs CommitLog Configuration Consensus Coordination CoordinatorRuntime Coordinators Cryptography GroupAPIs HashTreeCollections HealthChecks LinkMonitoring LogMaintenance MessageTestSupport Messages Metadata MetadataLog Partitions Peers Ports Principals ProduceFetch Quorum Records RemoteLog Replicas Replication Requests ShareAPIs Shares SimulatedDisk Tiering TransactionAPIs Vocabulary Wire ZnodeArchive Znodes ZooKeeper"),
+    Module("Broker/PartitionsTests", uses: "Metadata Partitions Vocabulary"),
+    Module("Features/Balancing/BalancingTests", uses: "BalancePlanner Balancing Controller HashTreeCollections Messages Metadata Vocabulary"),
     Module("Features/Groups/GroupsTests", uses: "Coordinators Groups Messages Metadata Vocabulary Wire"),
     Module("Features/Queues/SharesTests", uses: "Coordinators Messages Metadata Shares Vocabulary"),
     Module("Features/Schemas/AvroSchemasTests", uses: "AvroSchemas SchemaModel Vocabulary"),
@@ -215,7 +231,7 @@ let tests: [Module] = [
     Module("Features/Schemas/SchemaRegistryTests", uses: "JSONValues Messages SchemaRegistry Schemas Vocabulary"),
     Module("Features/Telemetry/TelemetryTests", uses: "Messages ProtobufSchemas Telemetry Vocabulary"),
     Module("Features/Transactions/TransactionsTests", uses: "Coordinators HashTreeCollections Messages Metadata Transactions Vocabulary Wire"),
-    Module("Host/HostTests", uses: "Assembly Authentication BrokerCore BrokerRuntime CLinux CommitLog Configuration Cryptography HTTPServing Host Logging Messages Metadata MetadataLog Partitions Platform Ports Principals Quorum Requests Server SimulatedDisk TLS Vocabulary Znodes"),
+    Module("Host/HostTests", uses: "Assembly Authentication BrokerCore BrokerRuntime CLinux CommitLog Configuration Cryptography HTTPServing Host Logging Messages Metadata MetadataLog Partitions Platform Ports Principals Quorum Requests SecurityConfiguration Server SimulatedDisk TLS Vocabulary Znodes"),
     Module("Host/ObjectStoresTests", uses: "Cryptography HTTPClients ObjectStores Platform Ports TLS Vocabulary"),
     Module("Host/PlatformTests", uses: "Platform Vocabulary"),
     Module("Host/TLSTests", uses: "TLS Vocabulary"),
@@ -237,19 +253,19 @@ let products: [String: (package: String, dependency: Package.Dependency)] = {
             "swift-argument-parser",
             .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2")
         ),
-        "Histogram": (
-            "hdrhistogram-swift",
-            .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0")
-        ),
     ]
+}()
+
+/// False while an application builds the library.
+let isRoot: Bool = {
+    let current = getcwd(nil, 0)
+    defer { free(current) }
+    return current.map { (String(cString: $0) + "/").hasPrefix(Context.packageDirectory + "/") } ?? false
 }()
 
 /// A package that depends on this one may use the same names for its own purposes, and can only select the library.
 func buildVariable(_ name: String) -> String? {
-    let current = getcwd(nil, 0)
-    defer { free(current) }
-    let isRoot = current.map { (String(cString: $0) + "/").hasPrefix(Context.packageDirectory + "/") } ?? false
-    return Context.environment[name].flatMap { isRoot || name != "CANARIES" && $0 == "Needletail" ? $0 : nil }
+    Context.environment[name].flatMap { isRoot || name != "CANARIES" && $0 == "Needletail" ? $0 : nil }
 }
 
 let wanted: Set<String> = {
@@ -302,6 +318,10 @@ let staticLink = LinkerSetting.unsafeFlags(
     ["-Xclang-linker", "--config=\(Context.packageDirectory)/config/packaging/static-link.cfg", "-Xlinker", "--no-export-dynamic"],
     .when(configuration: .release))
 
+/// `.inlined` modules export their specializations of the standard library, of which other objects have equal copies.
+/// An application is spared this flag, and so the library is not inlined there.
+let inlinedLink = LinkerSetting.unsafeFlags(["-Xlinker", "--allow-multiple-definition"], .when(platforms: [.linux], configuration: .release))
+
 /// See Sources/Tools/CSingleThread.
 let nonatomicLink = LinkerSetting.unsafeFlags(["retain", "release", "retain_n", "release_n"].flatMap { ["-Xlinker", "--wrap=swift_\($0)"] })
 
@@ -333,7 +353,9 @@ let nonatomicLink = LinkerSetting.unsafeFlags(["retain", "release", "retain_n", 
     case .system(let pkgConfig, let apt):
         return .systemLibrary(name: name, path: path, pkgConfig: pkgConfig, providers: [.apt([apt])])
     case .library:
-        return .target(name: name, dependencies: dependencies, path: path, exclude: module.data, swiftSettings: swiftSettings)
+        return .target(
+            name: name, dependencies: dependencies, path: path, exclude: module.data, swiftSettings: swiftSettings,
+            linkerSettings: module.optimization == .inlined && isRoot ? [inlinedLink] : nil)
     case .program:
         return .executableTarget(
             name: name, dependencies: dependencies, path: path, swiftSettings: swiftSettings,

@@ -1,4 +1,4 @@
-# Three brokers on one machine, in plaintext, for development. See docs/install.md.
+# Three brokers on one machine, in plaintext, for development. See docs/operate/containers.md.
 #
 #     docker compose -f config/compose.yaml up --wait
 #     needletail cluster status --bootstrap 127.0.0.1:19092
@@ -21,6 +21,7 @@ x-environment: &environment
   KAFKA_LOG_DIRS: /var/lib/kafka/data
   KAFKA_DEFAULT_REPLICATION_FACTOR: "3"
   KAFKA_MIN_INSYNC_REPLICAS: "2"
+  KAFKA_BALANCER_MODE: full
 
 x-broker: &broker
   image: ${NEEDLETAIL_IMAGE:-localhost/needletail:latest}

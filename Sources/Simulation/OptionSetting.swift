@@ -29,7 +29,7 @@ package struct OptionSetting {
         let name = String(text.prefix { $0 != "=" })
         return setters[name] == nil
             ? "neither an option nor a broker property; --help lists the options."
-            : "invalid value; docs/simulator.md describes the values of \(name)."
+            : "invalid value; docs/internals/simulator.md describes the values of \(name)."
     }
 
     package func apply(to options: inout SimulationOptions) { _ = setter(&options, value) }

@@ -1,4 +1,4 @@
-"""Runs the commands of "Build from a git URL" in docs/install.md, outside the checkout, and starts the result.
+"""Runs the commands of "Build from a git URL" in docs/operate/install.md, outside the checkout, and starts the result.
 
 Usage: build_from_url.py [URL]
 
@@ -17,7 +17,7 @@ from packages import one
 
 
 def main(url: str) -> None:
-    section = (ROOT / "docs/install.md").read_text().partition("### Build from a git URL")[2]
+    section = (ROOT / "docs/operate/install.md").read_text().partition("### Build from a git URL")[2]
     script = re.findall(r"(?s)```sh\n(.*?)```", section)[0]
     with tempfile.TemporaryDirectory() as name:
         top = Path(name)

@@ -25,9 +25,10 @@ def program() -> str:
     return str(prefix / "bin/helm")
 
 
-def render(values: dict[str, Any]) -> str:
+def render(values: dict[str, Any], *options: str) -> str:
     """The manifest of a release named `events`. Raises ValueError if the chart refuses the values."""
     command = [program(), "template", "events", str(CHART), "-n", NAMESPACE, "--kube-version", "1.28.0", "-f", "-"]
+    command += options
     done = subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=False)
     if done.returncode:
         raise ValueError(done.stderr)

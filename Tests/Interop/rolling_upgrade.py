@@ -17,7 +17,7 @@ import runbooks
 from broker import binary, eventually, needletail
 from cluster import LATEST_VERSION, Cluster, refused_start, write_snapshot
 from ensemble import NeedletailServer
-from workload import Workload
+from workload import QueueWorker, Workload
 
 log = logging.getLogger("upgrade")
 
@@ -97,7 +97,9 @@ def main() -> None:
     for server in cluster.servers:
         server.program = old
     try:
-        with Workload(cluster.start()) as load:
+        cluster.start()
+        queues = [QueueWorker(cluster)] if cluster.metadata_version() >= QueueWorker.METADATA_VERSION else []
+        with Workload(cluster, *queues) as load:
             upgrade(cluster, load, old, binary())
             for runbook in runbooks.RECOVERIES if arguments.runbooks else []:
                 log.info("runbook: %s", runbook.__name__)

@@ -1,4 +1,4 @@
-"""The procedures of docs/operations.md, performed on three brokers under client load."""
+"""The procedures of docs/operate, performed on three brokers under client load."""
 
 import volumes
 from broker import eventually, needletail
@@ -9,6 +9,7 @@ from workload import Workload
 
 def rolling_restart(cluster: Cluster, load: Workload) -> None:
     for server in cluster.servers:
+        cluster.tool("cluster", "can-stop", server.number, "--wait")
         assert server.stop(30) == 0
         server.start(40)
         cluster.wait_ready()

@@ -39,11 +39,11 @@ class StatefulSet:
     def selected(self, selector: dict[str, str]) -> list[int]:
         return [n for n in range(self.spec["replicas"]) if selector.items() <= self.labels(n).items()]
 
-    def environment(self, ordinal: int) -> dict[str, str]:
+    def environment(self, ordinal: int, container: dict[str, Any] | None = None) -> dict[str, str]:
         fields = {f"metadata.labels['{name}']": value for name, value in self.labels(ordinal).items()}
         fields["metadata.namespace"] = NAMESPACE
         found: dict[str, str] = {}
-        for variable in self.container["env"]:
+        for variable in (container or self.container)["env"]:
             match variable:
                 case {"value": value}:
                     value = re.sub(r"\$\((\w+)\)", lambda reference: found[reference[1]], value)
@@ -81,9 +81,15 @@ class StatefulSet:
             run("install", "-d", "-m", "2775", "-g", str(group), path, path / "lost+found")
         for volume in self.pod.get("volumes", []):
             (directory / volume["name"]).mkdir(exist_ok=True)
-            for key, text in self._secrets[volume["secret"]["secretName"]].items():
+            for key, text in self.files(volume).items():
                 (directory / volume["name"] / key).write_text(text)
         return {path.name: path for path in directory.iterdir()}
+
+    def files(self, volume: dict[str, Any]) -> dict[str, str]:
+        if "secret" in volume:
+            return self._secrets[volume["secret"]["secretName"]]
+        [found] = (each for each in self.of_kind("ConfigMap") if each["metadata"] == volume["configMap"])
+        return dict(found["data"])
 
     def probe(self, kind: str, address: str) -> bool:
         probe = self.container[kind]

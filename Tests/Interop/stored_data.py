@@ -332,6 +332,11 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
         cluster.create("validated", config=VALIDATED)
     if level >= 11:
         write_streams_group(cluster)
+    if level >= 15 and len(cluster.servers) > 1:
+        configs["moved"] = {"balancer.pinned": "true", "deletion.protection.enable": "true"}
+        cluster.create("moved", [[1, 2]], configs["moved"])
+        cluster.write("moved", {0: [b"before the move"]})
+        cluster.tool("topic", "alter", "moved", "--replication-factor", 3)
     cluster.wait_in_sync()
     return {
         "brokers": len(cluster.servers),

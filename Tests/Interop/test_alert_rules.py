@@ -20,7 +20,7 @@ def test_every_alert_is_tested_both_ways_and_documented():
     tests = "".join(file.read_text() for file in TESTS)
     assert set(re.findall(r"alertname: (\w+),.*exp_alerts: \[\]", tests)) == alerts
     assert set(re.findall(r"alertname: (\w+)\n.*\n +exp_alerts:\n +- exp_labels", tests)) == alerts
-    page = (ROOT / "docs" / "monitoring.md").read_text()
+    page = (ROOT / "docs/reference/alerts.md").read_text()
     assert set(re.findall(r"^\| `(Needletail\w+)`", page, re.MULTILINE)) == alerts
 
 

@@ -1,13 +1,15 @@
 """The bucket's copy survives local damage and mistaken commands, and a restore says what it cannot bring back."""
 
+import os
 import shutil
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 from confluent_kafka import Producer
 
-from broker import eventually, needletail
+from broker import binary, eventually, needletail
 from cluster import logged
 from mirroring import transactional_producer
 from share_workers import now_ms
@@ -240,6 +242,10 @@ def test_a_topic_restore_does_not_continue_after_records_that_a_cluster_restore_
     wait_restore_point(cluster)
     cluster.crash()
     (tmp_path / "held").rename(last)
+    # Another cluster that restores the same topic releases only its own lease.
+    [lease] = old.glob("*/leases/*")
+    start(at=tmp_path / "other").tool(*restore)
+    assert lease.exists()
     restored = start(at=tmp_path / "new")
     restored.tool("cluster", "restore", "--from", f"file://{bucket}")
     assert "an earlier run had copied" in restored.tool(*restore, code=1)
@@ -363,7 +369,7 @@ def test_a_recovery_needs_the_bucket_and_takes_the_newer_retention(start, bucket
     cluster.tool("topic", "alter", "t", "--config", "retention.ms=-1")
     for topic in "t", "local":
         cluster.write(topic, {0: [b"value"]})
-    settings = "cleanup.policy=compact", "min.compaction.lag.ms=987654321"
+    settings = "cleanup.policy=compact", "min.compaction.lag.ms=987654321", "deletion.protection.enable=true"
     cluster.tool("topic", "alter", "local", *(f"--config={setting}" for setting in settings))
     wait_restore_point(cluster)
     cluster.crash()
@@ -544,6 +550,86 @@ def test_a_replica_that_is_behind_the_bucket_keeps_its_log(start, bucket, tmp_pa
         max(bucket.glob("*/topics/*/*/*.log")).unlink()
     cluster.start().write("t", {0: [b"after"]})
     assert offset(cluster, "t", EARLIEST_LOCAL) == (2 if is_object_lost else 0)
+    assert any(b"older" in path.read_bytes() for path in directory.parent.glob("t-0*/*.log"))
     if not is_object_lost:
         cluster.tool("topic", "alter", "t", *GIVE_UP_BUCKET)
         assert cluster.values("t") == {0: [b"older", b"newer", b"after"]}
+
+
+def test_a_failed_recovery_leaves_no_claim(start, bucket):
+    cluster = fill(start(), BACKED_UP, [b"value"])
+    cluster.stop()
+    server = cluster.servers[0]
+    (server.partition_directory("__cluster_metadata") / "quorum-state.tmp").mkdir()
+    assert "cannot be written" in recover(server).stderr
+    assert not list(bucket.glob("*/claims/*"))
+
+
+def test_a_disk_from_before_the_end_of_tiering_deletes_no_downloaded_records(start, tmp_path):
+    cluster = fill(start(3), BACKED_UP | {"local.retention.bytes": "100000"}, LARGE[:15])
+    server = cluster.servers[2]
+    eventually(lambda: not (server.partition_directory("t") / f"{0:020}.log").exists(), 20)
+    server.stop()
+    shutil.copytree(server.log_dirs[0], tmp_path / "backup")
+    server.start(40)
+    cluster.tool("topic", "disable-tiering", "t")
+    server.stop()
+    shutil.rmtree(server.log_dirs[0])
+    shutil.copytree(tmp_path / "backup", server.log_dirs[0])
+    server.start(40)
+    elect(cluster, 3, 1, 2)
+    assert cluster.values("t")[0] == LARGE[:15]
+
+
+@pytest.mark.parametrize("other_replica", ["running", "stopped", "killed"])
+def test_an_eligible_leader_on_an_older_snapshot_deletes_no_downloaded_records(start, tmp_path, other_replica):
+    cluster = start(3)
+    other, _, server = cluster.servers
+    # With write caching, a crash leaves no eligible leader, and the election compares two logs with the same end.
+    caching = str(other_replica == "killed").lower()
+    cluster.create("t", [[3, 1]], BACKED_UP | {"local.retention.bytes": "100000", "write.caching": caching})
+    for value in LARGE[:15]:
+        cluster.write("t", {0: [value]})
+    eventually(lambda: not (server.partition_directory("t") / f"{0:020}.log").exists(), 20)
+    root, snapshot = server.log_dirs[0], tmp_path / "snapshot"
+    server.pause()
+    shutil.copytree(root, snapshot, ignore=shutil.ignore_patterns("storage-epoch"))
+    # A snapshot of the block device keeps the inode and the birth time.
+    os.link(root / "storage-epoch", snapshot / "storage-epoch")
+    server.resume()
+    cluster.tool("topic", "disable-tiering", "t")
+    cluster.crash() if other_replica == "killed" else server.stop()
+    if other_replica == "stopped":
+        other.stop()
+    shutil.rmtree(root)
+    snapshot.rename(root)
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda stopped: stopped.start(40), [s for s in cluster.servers if s not in cluster.running]))
+    elect(cluster, 3, 1)
+    assert logged(server, "its storage epoch is")
+    assert cluster.values("t")[0] == LARGE[:15]
+
+
+def test_the_balancer_keeps_the_longest_replica_until_a_lost_bucket_is_filled_again(start, bucket, tmp_path):
+    def drain_is_held():
+        command = [binary(), "cluster", "drain", "1", "-b", cluster.servers[0].bootstrap]
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as process:
+            is_held = any("the bucket lacks its records" in line for line in process.stderr)
+            process.kill()
+        return is_held and cluster.topics()["t"][0].replicas == [1, 2]
+
+    cluster = start(3, {"follower.fetch.last.tiered.offset.enable": "true"})
+    cluster.create("t", [[1]], BACKED_UP | {"local.retention.ms": "86400000"})
+    cluster.write("t", {0: LARGE[:25]})
+    wait_restore_point(cluster)
+    elect(cluster, 1, 2)
+    cluster.tool("config", "set", "--cluster", f"{COPY_RATE}=50000")
+    bucket.rename(tmp_path / "lost")
+    bucket.mkdir()
+    assert drain_is_held()
+    cluster.tool("cluster", "reset-bucket", "--yes")
+    assert drain_is_held()
+    cluster.tool("config", "set", "--cluster", f"{COPY_RATE}=50000000")
+    wait_restore_point(cluster)
+    cluster.tool("cluster", "drain", 1)
+    assert cluster.values("t")[0] == LARGE[:25]

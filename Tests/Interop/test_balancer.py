@@ -1,237 +1,133 @@
-"""Groups, transactions and admin requests through one round-robin address, also while brokers are killed."""
+"""Drains, rebalances and automatic moves: in the cluster, and driven by the client before an upgrade is finalized."""
 
-import itertools
 import json
+import signal
+import subprocess
+import tarfile
 import time
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
-from functools import partial
 
-import kafka
 import pytest
-from confluent_kafka import (
-    Consumer,
-    ConsumerGroupTopicPartitions,
-    IsolationLevel,
-    KafkaException,
-    Producer,
-    TopicPartition,
-)
-from confluent_kafka.admin import (
-    AdminClient,
-    AlterConfigOpType,
-    ConfigEntry,
-    ConfigResource,
-    NewPartitions,
-    OffsetSpec,
-)
 
-import totals
-import workers
-from administration import result
-from broker import eventually, needletail
-from cluster import http_get, logged, metric, with_retries
-from test_forwarding import behind_a_balancer
-from test_groups import PROPERTIES, fill, with_aiokafka, with_confluent, with_confluent_newer, with_kafka_python
-
-TIMEOUTS = {"broker.session.timeout.ms": 2000, "broker.heartbeat.interval.ms": 400}
-SHARDS = {"offsets.topic.num.partitions": 6, "transaction.state.log.num.partitions": 6, "num.network.threads": 3}
+from broker import binary, eventually, needletail
+from cluster import SHORT_WAITS
+from http_api import API
+from stored_data import ARCHIVES, NO_EXPIRY
+from test_stored_data import closed_recorded_ports  # noqa: F401
 
 
-@pytest.fixture
-def cluster(new_cluster):
-    cluster = new_cluster(properties=PROPERTIES | TIMEOUTS | SHARDS)
-    balancer = behind_a_balancer(cluster)
-    cluster.bootstrap = f"127.0.0.1:{balancer.listener.getsockname()[1]}"
-    cluster.wait_ready()
-    yield cluster
-    balancer.close()
-    cluster.check_alive()
-    assert sum(metric(server, "broker_forwarded_requests_total") for server in cluster.servers) > 0
+def findings(cluster):
+    status = json.loads(cluster.tool("cluster", "status", "--json", code=None))
+    return {finding["code"] for finding in status["problems"] + status["notes"]}
 
 
-def restarts_in_turn(cluster):
-    """Three calls kill every broker once, so each coordinator and leader is among them."""
-    victims = itertools.cycle(cluster.servers)
-
-    def restart():
-        victim = next(victims)
-        victim.check_alive()
-        victim.kill()
-        time.sleep(0.5)
-        victim.start()
-
-    return restart
+def replicas(cluster, topic):
+    return [sorted(partition.replicas) for partition in cluster.topics()[topic]]
 
 
-def tool_rows(cluster, *words):
-    done = needletail(*words, "--json", "-b", cluster.bootstrap)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return [json.loads(line) for line in done.stdout.splitlines()]
-
-
-def test_every_group_of_every_client_receives_its_records(cluster):
-    clients = [with_confluent, with_confluent_newer, with_kafka_python, with_aiokafka] * 2
-    wanted = [fill(cluster.bootstrap, f"t{index}", 200) for index in range(len(clients))]
-    deadline = time.monotonic() + 40
-
-    def consume(index):
-        found = set()
-        read = clients[index](cluster.bootstrap, f"t{index}")
-        for value in read(lambda: found == wanted[index] or time.monotonic() > deadline):
-            found.add(value)
-        return found
-
-    with ThreadPoolExecutor(len(clients)) as pool:
-        assert list(pool.map(consume, range(len(clients)))) == wanted
-    assert [row["group"] for row in tool_rows(cluster, "group", "list")] == [f"g-t{i}" for i in range(len(clients))]
-
-
-@pytest.mark.parametrize("protocol", ["classic", "consumer"])
-def test_a_group_skips_nothing_while_members_and_brokers_are_killed(cluster, protocol):
-    restart = restarts_in_turn(cluster)
-    found = workers.run(cluster.bootstrap, 8000, workers=3, kills=3, protocol=protocol, disturb=restart)
-    assert found["done"] == found["tasks"]
-
-
-def test_transactions_count_exactly_once_while_workers_and_brokers_are_killed(cluster):
-    wanted, found = totals.run(cluster.bootstrap, orders=6000, workers=3, kills=3, disturb=restarts_in_turn(cluster))
-    assert found == wanted
-
-
-def alter_offset(admin, group):
-    """librdkafka returns NOT_COORDINATOR in the partition's result, without a retry or an exception."""
-    (partition,) = result(admin.alter_consumer_group_offsets([group])).topic_partitions
-    if partition.error:
-        raise KafkaException(partition.error)
-
-
-@pytest.fixture
-def new_admin(cluster):
-    """Closes its clients before the brokers stop: one with a cached coordinator can crash when they disappear."""
-    with ExitStack() as clients:
-        yield lambda: clients.enter_context(AdminClient({"bootstrap.servers": cluster.bootstrap}))
-
-
-def test_admin_requests_work_through_any_connection(cluster, new_admin):
-    fill(cluster.bootstrap, "orders", 300, partitions=3)
-    partitions = [TopicPartition("orders", index) for index in range(3)]
-    for step in range(1, 4):
-        admin = new_admin()
-        for future in admin.delete_records([TopicPartition("orders", index, step) for index in range(3)]).values():
-            assert future.result(15).low_watermark == step
-        earliest = admin.list_offsets(
-            dict.fromkeys(partitions, OffsetSpec.earliest()), isolation_level=IsolationLevel.READ_COMMITTED
-        )
-        assert [future.result(15).offset for future in earliest.values()] == [step] * 3
-        result(admin.create_partitions([NewPartitions("orders", 3 + step)]))
-
-        broker = ConfigResource("broker", str(step))
-        change = ConfigEntry("log.retention.ms", f"{step}000000", incremental_operation=AlterConfigOpType.SET)
-        result(admin.incremental_alter_configs([ConfigResource("broker", str(step), incremental_configs=[change])]))
-        configs = result(admin.describe_configs([broker]))
-        assert (configs["node.id"].value, configs["log.retention.ms"].value) == (str(step), f"{step}000000")
-
-        group = ConsumerGroupTopicPartitions(f"group-{step}", [TopicPartition("orders", 0, 10 + step)])
-        with_retries(partial(alter_offset, admin, group))
-        offsets = result(admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group.group_id)]))
-        assert [partition.offset for partition in offsets.topic_partitions] == [10 + step]
-        listed = with_retries(lambda admin=admin: result(admin.list_consumer_groups()))
-        assert {entry.group_id for entry in listed.valid} == {f"group-{n}" for n in range(1, step + 1)}
-
-        producer = Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": f"writer-{step}"})
-        producer.init_transactions(30)
-    listed = tool_rows(cluster, "transaction", "list")
-    assert [row["transactionalId"] for row in listed] == ["writer-1", "writer-2", "writer-3"]
-    eventually(lambda: needletail("cluster", "status", "-b", cluster.bootstrap).returncode == 0, what="no problems")
-
-    with pytest.raises(Exception, match="GROUP_ID_NOT_FOUND"):
-        result(admin.delete_consumer_groups(["unknown"]))
-    series = 'broker_request_errors_total{api="deleteGroups",error="GROUP_ID_NOT_FOUND"} 1'
-    eventually(lambda: any(series in http_get(s, "/metrics")[1] for s in cluster.servers), what="the error count")
-
-
-def with_admin(cluster, call):
-    """Repeats a call that meets a dead broker.
-
-    Uses kafka-python, because librdkafka's admin client keeps a removed broker in its coordinator cache, and hangs.
-    """
-    deadline = time.monotonic() + 40
-    while True:
+def signalled(cluster, number, *words):
+    """Runs a command until its first moves have begun, and returns its exit code after the signal."""
+    command = ["env", "--default-signal", binary(), *words, "-b", cluster.servers[0].bootstrap]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as process:
         try:
-            with kafka.KafkaAdminClient(bootstrap_servers=cluster.bootstrap, request_timeout_ms=5000) as admin:
-                return call(admin)
-        except kafka.errors.KafkaError as error:
-            if not error.retriable or time.monotonic() > deadline:
-                raise
-            time.sleep(0.1)
+            assert process.stderr.readline().startswith("0 of ")
+            process.send_signal(number)
+            return process.wait(60)
+        finally:
+            process.kill()
 
 
-def test_admin_changes_take_effect_while_a_broker_is_dead(cluster):
-    fill(cluster.bootstrap, "orders", 300, partitions=3)
-    partitions = [kafka.TopicPartition("orders", index) for index in range(3)]
+def test_a_drain_outlasts_its_terminal_and_the_controller_but_not_ctrl_c(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS).start()
+    cluster.create("t", [[3]] * 3)
+    values = {partition: [bytes(100_000)] * 100 for partition in range(3)}
+    cluster.write("t", values)
+    drain = ["cluster", "drain", "3", "--rate", "1kB", "--parallel", "1"]
+    assert signalled(cluster, signal.SIGINT, *drain) == 130
+    eventually(lambda: [3 in ids for ids in replicas(cluster, "t")].count(True) == 2, 30, what="one unthrottled move")
+    eventually(lambda: findings(cluster) & {"balancer_running", "cordoned_broker"} == {"cordoned_broker"}, 30)
 
-    def change(step, admin):
-        with suppress(kafka.errors.TopicAlreadyExistsError):  # An earlier attempt may have created it.
-            admin.create_topics([kafka.admin.NewTopic(f"t{step}", 1, 2)])
-        resource = kafka.admin.ConfigResource("TOPIC", "orders", {"retention.ms": f"{step}000000"})
-        assert admin.alter_configs([resource], raise_on_unknown=False)["topic"]["orders"] == "OK"
-        deleted = admin.delete_records(dict.fromkeys(partitions, step))
-        assert [found["low_watermark"] for found in deleted.values()] == [step] * 3
-        for group in "abcdef":
-            offsets = {partitions[0]: kafka.OffsetAndMetadata(10 + step, "", -1)}
-            (error,) = admin.alter_group_offsets(group, offsets).values()
-            if error is not kafka.errors.NoError:
-                raise error
-
-    for step, victim in enumerate(cluster.servers, 1):
-        victim.kill()
-        with_admin(cluster, partial(change, step))
-        victim.start()
-        cluster.wait_in_sync()
-        assert f"t{step}" in cluster.topics(victim)
-        assert f"retention.ms={step}000000" in "".join(cluster.tool("topic", "describe", "orders").split())
-        assert [cluster.committed(group, "orders") for group in "abcdef"] == [10 + step] * 6
-        assert sum(map(len, cluster.values("orders").values())) == 300 - 3 * step
+    assert signalled(cluster, signal.SIGHUP, *drain) == -signal.SIGHUP
+    leader = cluster.leader()
+    assert needletail("cluster", "transfer-leadership", "--http", f"{leader.host}:{leader.http_port}").returncode == 0
+    eventually(lambda: "balancer_running" in findings(cluster), 30)
+    cluster.write("t", {partition: [b"while moving"] for partition in values})
+    assert "2 partitions and 20.0 MB moved" in cluster.tool("cluster", "drain", 3)
+    assert cluster.values("t") == {partition: [*old, b"while moving"] for partition, old in values.items()}
 
 
-def test_connections_move_to_their_coordinators_loop_without_a_failed_commit(cluster):
-    fill(cluster.bootstrap, "orders", 0, partitions=1)
-
-    def commit(group):
-        with Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": group}) as consumer:
-            with_retries(lambda: consumer.commit(offsets=[TopicPartition("orders", 0, 0)], asynchronous=False))
-            for offset in range(1, 41):
-                consumer.commit(offsets=[TopicPartition("orders", 0, offset)], asynchronous=False)
-            return consumer.committed([TopicPartition("orders", 0)], 10)[0].offset
-
-    def total(name):
-        return sum(metric(server, name) for server in cluster.servers)
-
-    with ThreadPoolExecutor(18) as pool:
-        assert list(pool.map(commit, [f"group-{index}" for index in range(18)])) == [40] * 18
-    eventually(lambda: total("broker_connections_moved_total") > 0, what="a moved connection")
-    assert total("broker_connections_refused_total") == 0
+def test_a_topics_moves_are_cancelled_although_some_partitions_have_none(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS).start()
+    cluster.create("t", [[1]] * 2)
+    cluster.servers[2].stop()
+    cluster.tool("topic", "reassign", "t", "-p", 1, "--replicas", 3)
+    assert "cancelled" in cluster.tool("topic", "reassign", "t", "--cancel")
+    assert "no reassignment" in cluster.tool("topic", "reassign", "t", "--cancel", code=1)
 
 
-def test_records_without_acks_are_stored_although_their_producer_closes_at_once(cluster):
-    fill(cluster.bootstrap, "events", 0, partitions=3)
-    # A leader rejects writes until it has opened the partition, and acks=0 is not retried.
-    cluster.write("events", {partition: [b"first"] for partition in range(3)})
-    for index in range(18):
-        producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": 0})
-        producer.list_topics("events", 10)
-        producer.produce("events", b"x", partition=index // 6)
-        assert producer.flush(10) == 0
-        del producer
-    eventually(lambda: sum(map(len, cluster.values("events").values())) == 3 + 18, what="all records")
+@pytest.mark.parametrize("fault", ["unmounted", "killed"])
+def test_a_partial_copy_does_not_replace_a_sole_replica_that_is_away(new_cluster, tmp_path, fault):
+    cluster, values = new_cluster(3, SHORT_WAITS), dict.fromkeys(range(2), [bytes(100_000)] * 100)
+    source, mount = cluster.servers[2], tmp_path / "mount"
+    source.log_dirs = [source.log_dirs[0], mount]
+    source.properties["log.dirs"] = ",".join(map(str, source.log_dirs))
+    risky = dict.fromkeys(["unclean.leader.election.enable", "write.caching"], "true")
+    cluster.start().create("t", [[3]] * 2, risky if fault == "killed" else {})
+    cluster.write("t", values)
+    signalled(cluster, signal.SIGHUP, "cluster", "drain", "3", "--rate", "1kB")
+    source.kill() if fault == "killed" else source.stop()
+    if fault == "unmounted":
+        assert list(mount.rename(tmp_path / "volume").glob("t-*"))
+        mount.mkdir()
+        source.start(40)
+    # Longer than an election waits.
+    time.sleep(3)
+    if fault == "unmounted":
+        source.stop()
+        mount.rename(tmp_path / "empty")
+        (tmp_path / "volume").rename(mount)
+    source.start(40)
+    cluster.tool("cluster", "drain", 3)
+    assert cluster.values("t") == values
 
 
-def test_brokers_warn_if_they_share_an_address_and_never_forward(new_cluster):
-    cluster = new_cluster(properties={"request.forwarding": "never"})
-    balancer = behind_a_balancer(cluster)
-    eventually(lambda: all(logged(s, "request.forwarding is never") for s in cluster.servers), what="the warning")
-    cluster.wait_ready()
-    for name in "abc":
-        cluster.tool("topic", "create", name)
-    balancer.close()
+def test_the_modes_repair_racks_replace_a_lost_broker_and_use_it_again(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | {"balancer.interval.ms": 500, "balancer.broker.timeout.ms": 1000})
+    for server, rack in zip(cluster.servers, "aab", strict=True):
+        server.properties["broker.rack"] = rack
+    cluster.start().create("t", [[1, 2]] * 4)
+    cluster.create("pinned", [[1, 2]], {"balancer.pinned": "true"})
+    cluster.tool("config", "set", "--cluster", "leader.replication.throttled.rate=1000")
+    expected = {"replicas_share_rack", "empty_broker", "voters_in_one_rack", "leftover_throttle"}
+    eventually(lambda: findings(cluster) == expected, 30, every=0.5)
+    assert replicas(cluster, "t") == [[1, 2]] * 4
+
+    spread = [[1, 3], [1, 3], [2, 3], [2, 3]]
+    cluster.tool("config", "set", "--cluster", "balancer.mode=repair")
+    eventually(lambda: sorted(replicas(cluster, "t")) == spread, 30, every=0.5)
+    cluster.servers[1].stop()
+    eventually(lambda: replicas(cluster, "t") == [[1, 3]] * 4, 30, every=0.5)
+    cluster.tool("config", "set", "--cluster", "balancer.mode=full")
+    cluster.servers[1].start()
+    eventually(lambda: sorted(replicas(cluster, "t")) == spread, 30, every=0.5)
+    assert replicas(cluster, "pinned") == [[1, 2]]
+
+
+@pytest.mark.usefixtures("closed_recorded_ports")
+def test_the_client_drives_the_moves_until_the_upgrade_is_finalized(new_cluster):
+    cluster = new_cluster(3, NO_EXPIRY)
+    with tarfile.open(min(ARCHIVES.glob("719c83e-cluster-*"))) as archive:
+        archive.extractall(cluster.directory)
+    cluster.formatted = True
+    cluster.start().wait_in_sync()
+    assert "upgrade --finalize" in cluster.tool("config", "set", "--cluster", "balancer.mode=full", code=1)
+    cluster.create("t", [[1]] * 3, {"min.insync.replicas": "1"})
+    cluster.write("t", {0: [bytes(100_000)] * 100})
+    cluster.tool("cluster", "rebalance")
+    eventually(lambda: sorted(replicas(cluster, "t")) == [[1], [2], [3]])
+    assert signalled(cluster, signal.SIGHUP, "topic", "alter", "t", "--replication-factor=2", "--rate=1kB") == 130
+    assert "throttled" not in cluster.tool("topic", "describe", "t") + cluster.tool("config", "describe", "--cluster")
+    assert API(cluster.servers[0].http_port).send("POST", "brokers/2/drain", {}).status == 409
+
+    cluster.wait_in_sync()
+    signalled(cluster, signal.SIGKILL, "topic", "alter", "t", "--replication-factor=3", "--rate=20MB")
+    eventually(lambda: "leftover_throttle" in findings(cluster), 30, every=0.5)

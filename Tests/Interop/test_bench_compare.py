@@ -128,3 +128,14 @@ def test_every_scenario_is_valid(scenario: Path) -> None:
     """Process ids are checked after the workload, and before anything connects."""
     done = compare(scenario, "--a", f"127.0.0.1:{free_port()}", "--a-pid", 2**31 - 1, code=1)
     assert "check --a-pid" in done.stderr
+
+
+def test_queues_can_be_compared(broker: Broker, topic: str) -> None:
+    workload = ("queue", "--topic", topic, "--create-topic", "--tasks", 20)
+    done = compare("--a", broker.bootstrap, "--rounds=1", "--warmup-rounds=0", "--json=-", "--", *workload)
+    assert json.loads(done.stdout)["runs"][0]["result"]["records"] == 20
+
+
+def test_client_properties_reach_every_run(broker: Broker, topic: str) -> None:
+    load = ("--", "produce", "--topic", topic, "--records", 1)
+    assert "sasl.pasword" in compare("--a", broker.bootstrap, *ONCE, "-X", "sasl.pasword=x", *load, code=1).stderr

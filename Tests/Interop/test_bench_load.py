@@ -6,8 +6,11 @@ import subprocess
 import time
 
 import pytest
+from confluent_kafka import Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 from kafka.partitioner.default import murmur2
 
+from bench_runs import measure, started
 from broker import Broker, binary, needletail
 
 
@@ -37,6 +40,45 @@ def test_prebuilt_batches_carry_the_keys_of_their_partition(broker: Broker, topi
     for partition, key in records:
         assert int(key.removeprefix(b"key-")) < 1000
         assert (murmur2(key) & 0x7FFFFFFF) % 3 == int(partition)
+
+
+def test_a_single_key_goes_to_a_single_partition(broker: Broker, topic: str) -> None:
+    bench(broker, topic, "produce --keys 1 --partitions 4 --records 8 --batch-bytes 100")
+    read = ["kcat", "-b", broker.bootstrap, "-C", "-t", topic, "-c", "8", "-f", "%p\n"]
+    assert len(set(subprocess.check_output(read, timeout=30).split())) == 1
+
+
+@pytest.mark.parametrize("mode", ["--keys 100 --partitions 3", "--like-client"])
+def test_producers_take_turns(broker: Broker, topic: str, mode: str) -> None:
+    result, _ = bench(broker, topic, f"produce {mode} --producers 10 --rate 10 --duration 250ms")
+    assert result["books"]["scheduled"] == 3
+
+
+def test_a_run_that_ends_in_its_warmup_warns(broker: Broker, topic: str) -> None:
+    assert "nothing was measured" in bench(broker, topic, "produce --records 1 --warmup 1m")[1]
+
+
+def test_consume_stops_at_its_record_limit_and_skips_transaction_markers(broker: Broker, topic: str) -> None:
+    bench(broker, topic, "produce --records 5 --batch-bytes 100")
+    producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": topic})
+    producer.init_transactions(20)
+    for _ in range(2):
+        producer.begin_transaction()
+        producer.produce(topic, b"value")
+        producer.commit_transaction(20)
+    assert measure(f"consume --topic {topic} --records 3", broker.bootstrap)["records"] == 3
+    assert measure(f"consume --topic {topic}", broker.bootstrap)["records"] == 7
+
+
+def test_consume_continues_when_the_oldest_records_are_deleted(broker: Broker, topic: str) -> None:
+    bench(broker, topic, "produce --records 5 --batch-bytes 100")
+    admin = AdminClient({"bootstrap.servers": broker.bootstrap})
+    load = f"consume --topic {topic} --duration 2s --fetch-min-bytes 1000000 --fetch-wait-ms 50"
+    with started(load, broker.bootstrap) as run:
+        run.wait_for_records()
+        for deletion in admin.delete_records([TopicPartition(topic, 0, 2)]).values():
+            deletion.result()
+        assert run.result()["errors"] == {}
 
 
 def test_a_saturated_client_warns(broker: Broker, topic: str) -> None:

@@ -1,12 +1,14 @@
-"""Checks the command lines in the manual and in --help against the binary's own list of commands. Runs none of them."""
+"""Checks the manual's generated lists, and that the command lines in it and in --help exist. Runs none of them."""
 
 import json
+import os
 import re
 import shlex
 
 import pytest
 
 from broker import ROOT, needletail
+from reference_pages import commands, routes, walk
 
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```", re.MULTILINE | re.DOTALL)
 # The binary in command position, unlike `--product needletail`. The ready line is output, not a command.
@@ -22,13 +24,6 @@ ROOT_FLAGS = ["--version", "--generate-completion-script", "--experimental-dump-
 @pytest.fixture(scope="module")
 def root():
     return json.loads(needletail("--experimental-dump-help").stdout)["command"]
-
-
-def walk(command):
-    yield " ".join([*command.get("superCommands", []), command["commandName"]]), command
-    for child in command.get("subcommands", []):
-        if child["commandName"] != "help":
-            yield from walk(child)
 
 
 def shell_text(markdown):
@@ -78,14 +73,25 @@ def mistakes(root, text):
     return [(word, shlex.join(words)) for words in invocations(text) if (word := unknown_word(root, words))]
 
 
-def test_every_command_is_in_the_reference(root):
-    page = (ROOT / "docs" / "cli.md").read_text()
-    names = [name for name, _ in walk(root)]
-    assert "needletail topic create" in names
-    assert [name for name in names if not re.search(rf"`{name}[ `]", page)] == []
+def check_generated(page, name, text):
+    file = ROOT / "docs/reference" / page
+    before, marker, rest = file.read_text().partition(f"<!-- generated: {name} -->\n")
+    current = f"{before}{marker}{text}\n{rest[rest.index('<!-- end generated -->') :]}"
+    if os.environ.get("UPDATE_DOCS") == "1":
+        file.write_text(current)
+    assert file.read_text().splitlines() == current.splitlines(), f"{page} is stale. Run this test with UPDATE_DOCS=1."
 
 
-@pytest.mark.parametrize("page", [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))], ids=lambda page: page.name)
+def test_the_list_of_commands_is_current(root):
+    check_generated("cli.md", "commands", re.sub(r"(?<=/needletail-bench-)\d+", "PID", commands(root)))
+
+
+def test_the_list_of_routes_is_current():
+    openapi = json.loads((ROOT / "Sources/Server/CAssets/openapi.json").read_text())
+    check_generated("http-api.md", "routes", routes(openapi))
+
+
+@pytest.mark.parametrize("page", [ROOT / "README.md", *sorted(ROOT.glob("docs/*/*.md"))], ids=lambda page: page.name)
 def test_the_manual_uses_only_existing_commands_and_flags(root, page):
     assert mistakes(root, shell_text(page.read_text())) == []
 

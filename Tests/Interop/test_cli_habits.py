@@ -160,7 +160,6 @@ def test_an_interrupted_drain_leaves_no_throttle_although_its_bootstrap_broker_h
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as drain:
         try:
             assert "0 of 1 partition moved" in drain.stderr.readline()
-            eventually(lambda: rates(1) == rates(2) == ["1000"] * 2, 30)
             assert 3 in cluster.topics()["t"][0].replicas
             cluster.crash(victim)
             drain.send_signal(signal.SIGINT)
@@ -170,6 +169,7 @@ def test_an_interrupted_drain_leaves_no_throttle_although_its_bootstrap_broker_h
     victim.start()
     cluster.wait_ready()
     assert [rates(number) for number in (1, 2, 3)] == [[], ["777000"], []]
+    eventually(lambda: 3 not in cluster.topics()["t"][0].replicas, 30, what="the move without its throttle")
     assert "throttled" not in cluster.tool("topic", "describe", "t")
 
 
@@ -177,18 +177,12 @@ def test_a_drain_through_the_api_is_throttled_until_it_ends(new_cluster):
     cluster = new_cluster(2).start()
     cluster.create("t", [[2]])
     cluster.write("t", {0: [bytes(100_000)] * 100})
-    API(cluster.servers[0].http_port).call("POST", "brokers/2/drain", {"bytesPerSecond": 1000})
-    assert "throttled.replicas=*" in cluster.tool("topic", "describe", "t")
-    for number in 1, 2:
-        cluster.tool(
-            "config",
-            "set",
-            "--broker",
-            number,
-            *(f"{side}.replication.throttled.rate=1GB" for side in ("leader", "follower")),
-        )
-    eventually(lambda: "throttled" not in cluster.tool("topic", "describe", "t"), 60, every=0.5)
-    assert cluster.topics()["t"][0].replicas == [1]
+    api = API(cluster.servers[0].http_port)
+    api.call("POST", "brokers/2/drain", {"bytesPerSecond": 1000})
+    eventually(lambda: api.call("GET", "reassignments")["items"][0]["copiedBytes"], what="the first fetch")
+    assert cluster.topics()["t"][0].replicas == [1, 2]
+    api.call("POST", "brokers/2/drain", {"bytesPerSecond": 10**9})
+    eventually(lambda: cluster.topics()["t"][0].replicas == [1], 60, every=0.5)
 
 
 def test_the_http_port_keeps_5000_connections_on_few_threads(new_cluster):

@@ -28,8 +28,9 @@ def test_a_lost_broker_and_a_lost_quorum_are_reported_with_remedies(new_cluster)
     survivor, (first, second) = cluster.leader(), cluster.followers()
 
     first.kill()
-    cluster.wait_in_sync()
-    found = remedies(cluster)
+    # The command may ask a broker whose metadata lags.
+    wanted = {"fenced_broker", "under_replicated_partitions"}
+    found = eventually(lambda: (found := remedies(cluster)).keys() >= wanted and found, 40)
     assert f"cluster unregister {first.number}" in found["fenced_broker"]
     assert f"broker {first.number}" in found["under_replicated_partitions"]
     assert found["fenced_broker"] in cluster.tool("cluster", "status", code=1)

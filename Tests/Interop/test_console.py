@@ -164,10 +164,22 @@ def test_the_overview_agrees_with_a_client(console, cluster, topic):
 def test_the_charts_show_what_was_produced(console, cluster, topic):
     cluster.create(topic)
     console.open()
-    expect(console.page.locator("canvas")).to_have_count(3)
+    expect(console.page.locator("canvas")).to_have_count(4)
     cluster.write(topic, {0: [b"x"] * 40, 1: [b"x"] * 40})
     total = """canvas => Chart.getChart(canvas).data.datasets[0].data.reduce((sum, point) => sum + point.y, 0)"""
     console.wait(lambda: console.region("Produce rate").locator("canvas").evaluate(total) >= 80)
+
+
+def test_a_lag_chart_opens_with_its_history(console, cluster, topic):
+    cluster.create(topic, [[1, 2, 3]])
+    cluster.write(topic, {0: [b"x"] * 9})
+    cluster.commit(topic, topic, 2)
+    api = API(cluster.servers[0].http_port)
+    eventually(lambda: api.get(f"groups/{topic}", history="true")["history"], 30, every=0.5)
+    cluster.commit(topic, topic, 9)
+    console.open(f"groups/{topic}")
+    oldest = "canvas => Chart.getChart(canvas).data.datasets[0].data[0].y"
+    assert console.region("Lag in records").locator("canvas").evaluate(oldest) == 7
 
 
 def test_a_build_without_chart_js_says_so(console):
@@ -182,7 +194,7 @@ def test_a_broker_page_shows_disks_and_configuration(console, cluster):
     console.expect_row("Brokers", {"Broker": "Broker 2", "Address": server.bootstrap})
     console.follow("Broker 2")
     console.expect_rows("Disks", ["Log directory"], [(server.log_dirs[0],)])
-    expect(console.page.locator("canvas")).to_have_count(3)
+    expect(console.page.locator("canvas")).to_have_count(4)
     console.follow("Configuration")
     console.fill({"Filter properties": "node.id"})
     console.expect_row("Configuration", {"Value": "2", "Source": "Properties file"})
@@ -744,7 +756,8 @@ def test_a_killed_broker_is_reported_until_it_returns(console, new_console, clus
         own.expect_text("stale since")
         victim.kill()
         expect(console.figure("Brokers up")).to_have_text("2 of 3")
-        expect(console.region("Health").get_by_role("listitem").first).to_be_visible()
+        expect(console.region("Health").get_by_role("group", name="Consequences")).to_contain_text("under-replicated")
+        expect(console.region("Health").get_by_role("status")).to_contain_text("1 problem")
         cluster.wait_in_sync()
         console.open(f"topics/{topic}/partitions")
         partitions = cluster.topics()[topic]

@@ -232,11 +232,14 @@ def test_retention_frees_a_disk_that_is_too_full_for_the_metadata_log(small_disk
         cluster.wait_in_sync()
         cluster.write("t", {0: [bytes(200_000)] * 60})
         occupy(disk)
-        # The connection is lost if the full broker led the quorum.
-        with client(cluster.servers[0].zookeeper) as zookeeper, suppress(ConnectionLoss):
-            zookeeper.create("/appends-to-the-metadata-log", bytes(200_000))
-        with client(cluster.servers[0].zookeeper) as zookeeper:
-            zookeeper.create("/under-the-next-leader", bytes(200_000))
+
+        def append_to_metadata_log():
+            # The connection is lost if the full broker leads the quorum.
+            with client(cluster.servers[0].zookeeper) as zookeeper, suppress(ConnectionLoss):
+                return zookeeper.create("/large-", bytes(200_000), sequence=True)
+
+        for _ in range(2):
+            eventually(append_to_metadata_log, 30)
         eventually(lambda: http_get(full, "/ready")[0] == 503, 20, what="stale metadata")
         eventually(lambda: shutil.disk_usage(disk).free > 10 * MIB, 40, what="free space")
         eventually(lambda: http_get(full, "/ready")[0] == 200, 40, what="a ready broker")

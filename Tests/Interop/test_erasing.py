@@ -1,4 +1,4 @@
-"""The procedure in docs/compaction.md that removes a deleted key from the disk."""
+"""The procedure in docs/use/compaction.md that removes a deleted key from the disk."""
 
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource

@@ -58,6 +58,9 @@ def test_the_manifest_keeps_the_released_immutable_fields_and_data_directory():
     ("values", "message"),
     [
         ({"tls": {"enabled": True}}, "enabled"),
+        ({"enabled": False}, "parent chart"),
+        ({"podLabels": {"app.kubernetes.io/name": "other"}}, "selects the pods"),
+        ({"config": {"balancer.mode": False}}, "bare off"),
         ({"replicas": 2}, "less than voters"),
         ({"tls": {"clientAuth": "required"}}, "set tls.secret"),
         ({"external": {"addresses": ADDRESSES[:2]}}, "for each replica"),
@@ -83,17 +86,62 @@ def test_properties_reach_the_broker_unchanged_and_more_replicas_keep_the_voters
 def test_lists_keep_the_entries_that_the_brokers_need():
     secured = {"tls": {"secret": "tls"}, "sasl": {"secret": "users"}, "external": {"addresses": ADDRESSES}}
     rendered = helm.render(secured | {"config": {"super.users": "User:ann", "config.providers": "file,env"}})
-    assert '"User:broker;User:admin;User:ann"' in rendered and '"env,file"' in rendered
+    assert '"User:broker;User:admin;User:ann"' in rendered and '"env,dir,file"' in rendered
 
 
 def test_the_network_policy_opens_only_the_ports_that_have_peers():
-    manifest = StatefulSet(helm.render({"networkPolicy": {"enabled": True, "http": []}}))
+    manifest = StatefulSet(helm.render({"networkPolicy": {"enabled": True, "http": []}}, "--is-upgrade"))
+    check = {"matchLabels": manifest.of_kind("Job")[0]["spec"]["template"]["metadata"]["labels"]}
     [policy] = manifest.of_kind("NetworkPolicy")
     assert policy["spec"]["podSelector"] == manifest.spec["selector"]
     assert policy["spec"]["ingress"] == [
         {"from": [{"podSelector": manifest.spec["selector"]}]},
+        {"ports": [{"port": manifest.ports["kafka"]}], "from": [{"podSelector": check}]},
         {"ports": [{"port": manifest.ports["kafka"]}], "from": [{"podSelector": {}}]},
     ]
+
+
+def test_the_usual_pod_settings_are_passed_on():
+    same = {"affinity": {"nodeAffinity": {}}, "priorityClassName": "high"}
+    volume, mount = {"name": "extra", "emptyDir": {}}, {"name": "extra", "mountPath": "/extra"}
+    values = {"enabled": True, "podLabels": {"team": "shop"}, "updateStrategy": {"type": "OnDelete"}}
+    values |= {"serviceAccount": {"create": True}, "extraVolumes": [volume], "extraVolumeMounts": [mount]}
+    manifest = StatefulSet(helm.render(same | values | {"tls": {"secret": "tls"}}))
+    assert same.items() <= manifest.pod.items() and manifest.labels(0)["team"] == "shop"
+    assert manifest.spec["updateStrategy"] == values["updateStrategy"]
+    assert manifest.pod["serviceAccountName"] == manifest.of_kind("ServiceAccount")[0]["metadata"]["name"]
+    assert manifest.pod["volumes"][1:] == [volume] and manifest.container["volumeMounts"][2:] == [mount]
+
+
+def test_an_upgrade_with_the_values_of_an_earlier_chart_has_the_checks():
+    added = ["enabled", "podLabels", "affinity", "extraVolumes", "serviceAccount", "stopCheckSeconds"]
+    assert helm.render(dict.fromkeys(added), "--is-upgrade") == helm.render({}, "--is-upgrade")
+    unchecked = StatefulSet(helm.render({"stopCheckSeconds": 0}, "--is-upgrade"))
+    assert unchecked.of_kind("Job") == [] and "lifecycle" not in unchecked.container
+
+
+def test_replicas_move_only_if_the_values_say_so():
+    assert "BALANCER" not in helm.render({}, "--is-upgrade") + MANIFEST.read_text()
+    chosen = StatefulSet(helm.render({}, "--set", r"config.balancer\.mode=full"))
+    assert chosen.environment(0)["KAFKA_BALANCER_MODE"] == "full"
+
+
+def test_the_upgrade_check_uses_an_existing_service_account():
+    [job] = StatefulSet(helm.render({"serviceAccount": {"name": "shop"}}, "--is-upgrade")).of_kind("Job")
+    assert job["spec"]["template"]["spec"]["serviceAccountName"] == "shop"
+
+
+def test_a_changed_external_address_restarts_the_brokers_but_an_added_one_does_not():
+    def template(addresses):
+        values = {"replicas": len(addresses), "external": {"addresses": addresses, "allowInsecure": True}}
+        return StatefulSet(helm.render(values)).spec["template"]
+
+    assert template([*ADDRESSES, "127.0.0.1:30099"]) == template(ADDRESSES) != template(ADDRESSES[::-1])
+
+
+def test_the_services_keep_brokers_that_are_not_ready():
+    services = StatefulSet(MANIFEST.read_text()).of_kind("Service")
+    assert [each["spec"]["publishNotReadyAddresses"] for each in services] == [True, True]
 
 
 @pytest.fixture(scope="module")
@@ -151,7 +199,7 @@ def test_three_secured_brokers_serve_external_clients_and_prometheus(image, tmp_
         values["tls"]["clientAuth"] = "required"
         values["metrics"]["allowAnonymous"] = True
         credentials = authority.client_config(authority.issue("alice"))
-    manifest = StatefulSet(helm.render(values), secrets)
+    manifest = StatefulSet(helm.render(values, "--is-upgrade"), secrets)
 
     def connection(properties):
         (tmp_path / "client").write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
@@ -162,7 +210,8 @@ def test_three_secured_brokers_serve_external_clients_and_prometheus(image, tmp_
 
     with private_network(), closing(netns.Hosts(3)) as hosts, ExitStack() as stack:
         publish_node_ports(manifest, hosts, stack)
-        stack.enter_context(running(*manifest.pods(image, hosts, tmp_path)[0]))
+        pods, prefixes = manifest.pods(image, hosts, tmp_path)
+        stack.enter_context(running(*pods))
         eventually(lambda: all(manifest.probe("readinessProbe", address) for address in hosts.addresses), 60)
         brokers = [json.loads(line) for line in client("cluster", "brokers", "--json")]
         assert ["{host}:{port}".format(**each) for each in brokers] == ADDRESSES
@@ -173,3 +222,9 @@ def test_three_secured_brokers_serve_external_clients_and_prometheus(image, tmp_
         assert sorted(client("consume", "t")) == ["0", "1", "2"]
         assert needletail("topic", "list", *connection(authority.client_config())).returncode == 1
         assert scrape(manifest, hosts.addresses[1], authority, secrets) == 200
+
+        hook = manifest.container["lifecycle"]["preStop"]["exec"]["command"]
+        assert "node 1 can stop" in run(*prefixes[1], *hook, env=image.environment | manifest.environment(1))
+        [job] = manifest.of_kind("Job")[0]["spec"]["template"]["spec"]["containers"]
+        variables = image.environment | manifest.environment(0, job)
+        assert "each node can stop" in run(*prefixes[0], image.entrypoint, *job["args"], env=variables)

@@ -65,7 +65,7 @@ def test_without_authentication_another_address_serves_only_what_metrics_show(ma
     assert api.get("topics/orders") == api.items("topics")[0]
     assert fields(api.get("groups/g")) == fields(api.items("groups")[0])
     shown = {"id", "state", "demoted", "isController", "replicas", "leaders", "sizeBytes", "connections", "disks"}
-    assert fields(api.get("cluster")["brokers"][0]) == shown
+    assert fields(api.get("cluster")["brokers"][0]) == shown | {"producedBytesPerSecond", "fetchedBytesPerSecond"}
     for path, operations in api.get("openapi.json")["paths"].items():
         for method, operation in operations.items():
             if "x-access" not in operation:

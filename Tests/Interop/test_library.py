@@ -32,7 +32,7 @@ def start(tmp_path):
 
 
 def test_the_manual_quotes_the_compiled_examples():
-    blocks = re.findall(r"```swift\n(func .*?)```", (ROOT / "docs/swift-library.md").read_text(), re.DOTALL)
+    blocks = re.findall(r"```swift\n(func .*?)```", (ROOT / "docs/use/swift-library.md").read_text(), re.DOTALL)
     assert len(blocks) == 4 and (ROOT / "Tests/LibraryCheck/Examples.swift").read_text().endswith("\n".join(blocks))
 
 

@@ -103,7 +103,8 @@ def test_offsets_beyond_32_bits_are_kept(new_cluster):
     admin = AdminClient(source.client_config())
     result(admin.delete_records([TopicPartition("t", 0, far)]))
 
-    mirror(source, target, "--once", "--replication-factor", 3)
+    assert "topic t will have replication factor 1" in mirror(source, target, "--dry-run")
+    assert "replication factor" not in mirror(source, target, "--once", "--replication-factor", 3)
     target.wait_in_sync()
     target.crash()
     target.start().wait_in_sync()

@@ -253,3 +253,13 @@ def test_an_outage_that_outlasts_the_lock_of_a_last_attempt(new_cluster, tmp_pat
         cluster.start()
         queue.expect(waiting=0, inFlight=0)
     assert queue.status().items() >= {"dead": 0, "deadLettersPending": 0}.items()
+
+
+def test_a_worker_fetches_only_from_a_leader_that_reports_the_start_setting(cluster, monkeypatch):
+    queue = Queue(cluster)
+    queue.put(b"task")
+    monkeypatch.setattr(cluster.proxy, "corrupts", b"share.auto.offset.reset")
+    with queue.worker("--quiet", "--count", 1, "--", "cat") as worker:
+        assert "is unavailable" in worker.stderr.readline()
+        cluster.proxy.corrupts = None
+        assert worker.communicate(timeout=20)[0] == "task"

@@ -1,4 +1,4 @@
-"""Runs every command of docs/getting-started.md, and the README's produce and consume, as the Markdown has them.
+"""Runs every command of docs/start/getting-started.md, and the README's produce and consume, as they are written.
 
 Only ports and directories are substituted. A section or a command that no test runs is a failure.
 """
@@ -22,7 +22,7 @@ from confluent_kafka.admin import AdminClient
 from broker import READY, ROOT, binary, eventually
 from ports import free_port
 
-GUIDE = (ROOT / "docs/getting-started.md").read_text()
+GUIDE = (ROOT / "docs/start/getting-started.md").read_text()
 TIMEOUT = 220  # The examples run side by side, and loading the flights alone takes a CPU minute on a slow machine.
 EXAMPLES = {}
 

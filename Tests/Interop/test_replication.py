@@ -123,8 +123,9 @@ class Load:
         """Everything acknowledged is there, where it was said to be; nothing twice; all in the order in which it was sent.
 
         Of a batch whose own answer was an error, and which a later answer shows to be written, librdkafka tells no offset."""
-        assert not self.failed
         found = read(self.bootstrap, self.topic)
+        counts = {index: (len(self.acknowledged.get(index, [])), len(records)) for index, records in found.items()}
+        assert not self.failed, f"acknowledged and stored, by partition: {counts}"
         for index, records in self.acknowledged.items():
             values = [found[index][offset] for offset in sorted(found[index])]
             written = set(values)

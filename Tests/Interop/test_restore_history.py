@@ -48,6 +48,19 @@ def points(cluster, *options):
     return objects(cluster.tool("cluster", "restore", "--list", "--json", *options))
 
 
+def wait_partial_point(cluster, behind=bool):
+    """Until one has begun after this call. A point that equals the last is not written, so something must change."""
+    since = now_ms()
+    cluster.create("changing", [[1]])
+
+    def is_written():
+        cluster.tool("topic", "alter", "changing", "--config", f"retention.ms={now_ms()}")
+        last = points(cluster)[-1]
+        return last["timestamp"] > since and behind(last["partitionsBehind"])
+
+    eventually(is_written, 60, every=0.3, what="a partial restore point")
+
+
 def test_a_deleted_topic_returns_with_its_committed_records_at_their_offsets(start, bucket):
     cluster = start(2, RETAINED)
     cluster.create("t", config=TIERED | {"retention.ms": "-1"})
@@ -217,8 +230,7 @@ def test_a_leaderless_partition_holds_back_only_the_partitions_with_transactions
     original.servers[2].stop()
     producer.commit_transaction(30)
     original.write("plain", {0: [b"later"]})
-    written = now_ms()
-    eventually(lambda: (last := points(original)[-1])["partitionsBehind"] and last["timestamp"] > written, timeout=60)
+    wait_partial_point(original)
     eventually(lambda: "newest records of away-0, partner-0" in original.tool("cluster", "status", code=None), 30)
     assert metric(original.running[0], "broker_restore_point_age_seconds") > 2
     assert next(point["partitionsBehind"] for point in points(original) if not point["expired"]) == 0
@@ -242,8 +254,7 @@ def test_a_long_first_upload_holds_up_no_other_topic(start, config):
     assert producer.flush(30) == 0
     cluster.tool("topic", "alter", "archive", "--config", "remote.storage.enable=true")
     cluster.write("orders", {0: [b"order"]})
-    written = now_ms()
-    eventually(lambda: (last := points(cluster)[-1])["timestamp"] > written and last["partitionsBehind"] == 1, 30)
+    wait_partial_point(cluster, behind=lambda count: count == 1)
     cluster.tool("topic", "restore", "orders", "--as", "copy")
     assert cluster.values("copy") == {0: [b"order"]}
     wait_restore_point(cluster)

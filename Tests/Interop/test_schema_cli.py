@@ -198,3 +198,12 @@ def test_acl_commands_take_subjects(run):
     assert len(rows(run("acl list --subject shop-a --json"))) == 2
     run("acl remove --subject *")
     assert len(rows(run("acl list --subject shop-a --json"))) == 1
+
+
+def test_an_encrypted_payload_is_accepted_and_skipped_rules_are_reported(cluster, registry, run):
+    cluster.create("sealed", config={"value.schema.validation": "payload"})
+    body = {"schema": '"int"', "ruleSet": {"encodingRules": [{"name": "seal", "type": "ENCRYPT_PAYLOAD"}]}}
+    added = registry.call("POST", "subjects/sealed-value/versions", body)
+    assert "encoding rules" in added["warnings"][0]
+    assert send(Producer(cluster.client_config()), "sealed", [framed(added["id"], b"ciphertext")]) == [None]
+    assert "are not run" in run("produce sealed --value-subject sealed-value", "1\n").stderr

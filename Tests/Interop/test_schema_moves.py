@@ -7,7 +7,7 @@ from confluent_kafka import Producer
 
 from broker import eventually
 from mirroring import RunningMirror, bounds, mirror
-from registry import avro, framed, start
+from registry import avro, enable, framed, start
 from tiering import RETAINED, TIERED, properties, wait_restore_point
 
 ORDER, SWAPPED = avro(price="int", count="int"), avro(count="int", price="int")
@@ -45,6 +45,9 @@ def test_the_registry_follows_the_first_topic_that_needs_it(site, subject):
     write_order(source, theirs, subject)
     source.create("plain")
     mirror(source, target, "--topic", "plain", "--once")
+    # A dry run reads no records, so it finds only the subjects that are named after the topic.
+    if subject == "orders-value":
+        assert "would create 2 topics" in mirror(source, target, "--topic", "orders", "--dry-run")
     assert "_schemas" not in target.topics()
     assert "_schemas is mirrored too" in mirror(source, target, "--topic", "orders", "--once")
     later = theirs.register(subject, SWAPPED)
@@ -295,4 +298,49 @@ def test_the_registry_may_move_before_its_topics(site):
     target.tool(*FORCE)
     write_order(source, ours)
     mirror(source, target, "--once")
+    assert has_its_meaning(target)
+
+
+def test_a_registry_on_one_broker_gets_the_schemas(site, new_cluster):
+    (source, theirs), target = site(), new_cluster(3)
+    enable(target.servers[2])
+    target.start()
+    write_order(source, theirs)
+    mirror(source, target, "--exclude-topic", "_schemas", "--once")
+    assert has_its_meaning(target)
+
+
+def test_a_forced_promotion_copies_the_records_of_a_taken_id(site):
+    (source, theirs), (target, ours) = site(), site()
+    ours.register("own", SWAPPED)
+    write_order(source, theirs, "shop.Order")
+    mirror(source, target, "--topic", "orders", "--once", code=1)
+    mirror(source, target, *PROMOTE, "--force", "--dry-run")
+    assert bounds(target, "orders") == (0, 0)
+    assert "belongs to another schema" in mirror(source, target, *PROMOTE, "--force")
+    assert bounds(target, "orders") == (0, 1)
+
+
+def test_a_promotion_names_the_subjects_that_changed_after_their_copy(site):
+    (source, theirs), (target, _) = site(), site()
+    write_order(source, theirs)
+    theirs.register("orders-value", SWAPPED)
+    theirs.register("orders-key", '"int"')
+    mirror(source, target, "--exclude-topic", "_schemas", "--once")
+    theirs.call("DELETE", "subjects/orders-value/versions/2")
+    output = mirror(source, target, *PROMOTE)
+    assert "[1] on the source, but [1, 2] on the target" in output and "orders-key" not in output
+
+
+def test_a_topic_stops_until_the_target_has_the_guid_of_its_records(site):
+    (source, theirs), (target, ours) = site(), site()
+    source.create("orders")
+    number = theirs.register("orders-value", ORDER)
+    guid = bytes.fromhex(theirs.get(f"schemas/ids/{number}")["guid"].replace("-", ""))
+    source.write("orders", {0: [b"\1" + guid + bytes([100, 2])]})
+    ours.call("PUT", "mode", {"mode": "IMPORT"})
+    ours.register("orders-value", json.dumps(json.loads(ORDER), indent=1), id=number)
+    assert "another GUID" in mirror(source, target, "--topic", "orders", "--once", code=1)
+    ours.register("orders-value", ORDER, id=500)
+    mirror(source, target, "--topic", "orders", "--once")
     assert has_its_meaning(target)

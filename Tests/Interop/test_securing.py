@@ -1,4 +1,4 @@
-"""The runbook of docs/security.md, and the settings that must stop a start or cause a warning."""
+"""The runbook of docs/operate/security.md, and the settings that must stop a start or cause a warning."""
 
 import pytest
 from confluent_kafka import KafkaException

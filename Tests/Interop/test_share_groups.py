@@ -234,7 +234,7 @@ def test_a_deleted_group_starts_again_and_an_active_one_is_kept(queue):
 
 
 def test_the_example_in_the_manual_works(cluster):
-    page = (Path(__file__).resolve().parents[2] / "docs" / "queues.md").read_text()
+    page = (Path(__file__).resolve().parents[2] / "docs/use/queues.md").read_text()
     blocks = dict(re.findall(r"```(sh|python)\n(.*?)```", page, re.DOTALL))
     for line in blocks["sh"].splitlines():
         cluster.tool(*line.split()[1:])

@@ -91,5 +91,5 @@ def test_ending_the_run_ends_the_processes_of_its_stages(tmp_path):
 
 def test_every_stage_of_the_real_command_is_in_the_manual():
     listed = subprocess.run([ROOT / "Tests/run", "--list"], capture_output=True, text=True, check=True).stdout
-    manual = (ROOT / "docs/testing.md").read_text()
+    manual = (ROOT / "docs/internals/testing.md").read_text()
     assert [line for line in listed.splitlines() if f"`{line.split()[0]}`" not in manual] == []

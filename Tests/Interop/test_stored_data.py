@@ -12,7 +12,7 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 import registry
 from administration import result
 from broker import eventually, needletail
-from cluster import LATEST_VERSION
+from cluster import LATEST_VERSION, logged
 from share_wire import call, error
 from share_workers import drain, share_consumer
 from stored_data import (
@@ -68,7 +68,7 @@ def check(cluster, manifest):
 
 def test_every_released_format_is_stored():
     released = {"f3186a8", "719c83e", "f61c61a", "02d5bda", "f3b3b36", "27ef2a5", "672b494", "75c20c1", "level7"}
-    released |= {"07621c0", "2a81d94", "f99db34", "5ad7f61", "level11", "level12", "level13"}
+    released |= {"07621c0", "2a81d94", "f99db34", "5ad7f61", "level11", "level12", "level13", "level14", "level15"}
     assert {archive.name.split("-")[0] for archive in STORED} >= released
 
 
@@ -90,6 +90,7 @@ def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cl
         tar.extractall(cluster.directory)
     if "tiered" in manifest["records"]:
         use_bucket(cluster)
+        cluster.servers[0].properties["remote.storage.restore.retention.ms"] = 3_600_000
     if "schemas" in manifest:
         registry.enable(cluster.servers[0])
         cluster.servers[0].properties["http.api.allow.anonymous"] = "true"
@@ -103,6 +104,10 @@ def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cl
 
     if manifest.get("metadata.version", 1) < 11:
         assert error(call(cluster.servers[0], "StreamsGroupHeartbeat", 0, groupId="g")) == "UNSUPPORTED_VERSION"
+
+    if "tiered" in manifest["records"]:
+        warnings = logged(cluster.servers[0], "No earlier restore points are kept")
+        assert bool(warnings) == (manifest["metadata.version"] < 12)
 
     # The registration of a stopped controller from that release would block the next level.
     for number in manifest.get("controllers", []):

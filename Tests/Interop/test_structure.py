@@ -1,4 +1,4 @@
-"""The rules of docs/architecture.md for what may depend on what."""
+"""The rules of docs/internals/architecture.md for what may depend on what."""
 
 import functools
 import re
@@ -59,3 +59,22 @@ def test_few_modules_name_the_types_of_a_feature(feature):
         naming |= {path for path in users if types.intersection(re.findall(r"\w+", source(path)))}
     outside = {path for path in naming if not path.startswith(f"Features/{feature}/")}
     assert "Server/Assembly" in outside and len(outside) <= 8, sorted(outside)
+
+
+def test_no_lookup_of_a_broker_property_has_a_literal_fallback():
+    texts = {file: file.read_text() for file in (ROOT / "Sources").rglob("*.swift")}
+    declared = {name for text in texts.values() for name in re.findall(r'Setting\b[^"\n]*\(\s*"([\w.]+)"', text)}
+    assert {"node.id", "log.dirs", "ssl.client.auth"} <= declared
+    # An empty text or list only says that the property is not set.
+    fallback = re.compile(
+        r'(?:[\[(](?:\w+Properties\.[\w.]+|setting|"([\w.]+)")[\])])[^,;\n]*?\s+\?\? (?:-?\d|\.\w|"[^"]|true|false)'
+    )
+    found = [
+        f"{file.name}: {match[0]}"
+        for file, text in texts.items()
+        # Tools read the properties of other clusters, and container images have defaults of their own.
+        if not {"Tools", "Simulation", "Environment"} & set(file.relative_to(ROOT).parts)
+        for match in fallback.finditer(text)
+        if match[1] is None or match[1] in declared
+    ]
+    assert found == []

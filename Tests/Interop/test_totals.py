@@ -1,4 +1,4 @@
-"""The exactly-once example survives the librdkafka bugs that docs/compatibility.md lists."""
+"""The exactly-once example survives the librdkafka bugs that docs/reference/compatibility.md lists."""
 
 import threading
 

@@ -367,7 +367,8 @@ def test_containers_and_ttl_nodes_go_when_empty(make_ensemble):
     assert session.exists("/unused") is not None, "a container that never had a child stays"
 
 
-def test_a_session_that_has_begun_to_lose_its_znodes_cannot_be_resumed(address, chroot):
+@pytest.mark.parametrize("is_requested", [False, True])
+def test_a_session_that_has_begun_to_lose_its_znodes_cannot_be_resumed(address, chroot, is_requested):
     def request(session, operation, body):
         session.xid += 1
         session.send(i32(session.xid) + i32(operation) + body)
@@ -379,7 +380,12 @@ def test_a_session_that_has_begun_to_lose_its_znodes_cannot_be_resumed(address, 
         request(owner, 14, multi_body([(1, create_body(f"{chroot}/{n}", flags=EPHEMERAL)) for n in range(first, first + 500)]))
     watcher = Session(address, 10_000)
     request(watcher, 8, text(chroot) + flag(True))
-    owner.socket.close()
+    if is_requested:
+        owner.send(i32(owner.xid + 1) + i32(-11))
+    else:
+        owner.socket.close()
     assert chroot.encode() in watcher.frame()
     assert Session(address, 4000, (owner.id, owner.password)).expired
+    if is_requested:
+        assert owner.frame()[12:16] == i32(0)
     watcher.close()

@@ -43,13 +43,13 @@ class Worker:
         self.bootstrap, self.orders, self.topic = bootstrap, orders, totals
         self.totals: dict[int, Counter] = {}
         self.next_offsets: dict[int, int] = {}
-        # Frequent metadata refreshes end librdkafka's stalls after a broker dies (docs/compatibility.md).
+        # Frequent metadata refreshes end librdkafka's stalls after a broker dies (docs/reference/compatibility.md).
         self.consumer = Consumer({
             "bootstrap.servers": bootstrap, "group.id": f"totals-of-{orders}", "auto.offset.reset": "earliest", "enable.auto.commit": False,
             "isolation.level": "read_committed", "session.timeout.ms": 6000, "heartbeat.interval.ms": 500, "log_level": 0,
             "topic.metadata.refresh.interval.ms": 2000, "metadata.max.age.ms": 900_000})
         # The next worker with this name aborts a dead worker's open transaction. The last two settings keep librdkafka from
-        # waiting forever for a group coordinator that left the metadata (docs/compatibility.md).
+        # waiting forever for a group coordinator that left the metadata (docs/reference/compatibility.md).
         self.producer = Producer({
             "bootstrap.servers": bootstrap, "transactional.id": f"{totals}-{name}", "transaction.timeout.ms": 10_000, "linger.ms": 0, "log_level": 0,
             "metadata.recovery.strategy": "none", "connections.max.idle.ms": 3000})

@@ -23,7 +23,7 @@ def work(bootstrap: str, topic: str, group: str, protocol: str, done: Path) -> N
     """One worker: does tasks until it is told to stop."""
     settings = {"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest", "enable.auto.offset.store": False,
                 "auto.commit.interval.ms": 200, "group.protocol": protocol, "log_level": 0}
-    # Frequent metadata refreshes end librdkafka's stalls after a broker dies (docs/compatibility.md).
+    # Frequent metadata refreshes end librdkafka's stalls after a broker dies (docs/reference/compatibility.md).
     settings |= {"topic.metadata.refresh.interval.ms": 2000, "metadata.max.age.ms": 900_000}
     if protocol == "classic":
         settings |= {"session.timeout.ms": 6000, "heartbeat.interval.ms": 500}

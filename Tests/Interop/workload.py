@@ -1,5 +1,6 @@
 """Unmodified clients that keep running during an operator procedure, and remember what was acknowledged."""
 
+import re
 from abc import ABC, abstractmethod
 from threading import Event, Thread
 from typing import Self
@@ -8,7 +9,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Produ
 from kazoo.exceptions import KazooException
 from kazoo.handlers.threading import KazooTimeoutError
 
-from broker import eventually
+from broker import eventually, needletail
 from cluster import Cluster, with_retries
 from coordination import client
 
@@ -161,14 +162,46 @@ class ZnodeWriter(Worker):
                 assert not lost, f"broker {server.number} lost the znodes {sorted(lost)}"
 
 
+class QueueWorker(Worker):
+    """Enqueues tasks and runs them. Every third fails once, so the queue's state has gaps and delivery counts."""
+
+    METADATA_VERSION = 6
+    COMMAND = 'n=$(cat); [ "$((n % 3)).$NEEDLETAIL_TASK_DELIVERY_COUNT" != 0.1 ] && echo "finished $n"'
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        cluster.create("tasks")
+        cluster.tool("queue", "create", "tasks", "--attempts", 10, "--backoff", "10ms")
+        self._enqueued = 0
+
+    def work(self) -> None:
+        producer = Producer(self.cluster.client_config({"enable.idempotence": True}))
+        while not self.stopping.wait(0.2):
+            for _ in range(4):
+                producer.produce("tasks", b"%d" % self._enqueued, partition=self._enqueued // 2 % len(PARTITIONS))
+                self._enqueued += 1
+            assert producer.flush(50) == 0, "tasks were never acknowledged"
+            self._run_tasks()
+
+    def _run_tasks(self) -> set[int]:
+        """Returns all tasks that have finished so far. The worker may fail while its broker is down."""
+        words = ["queue", "work", "tasks", "-b", self.cluster.client_config()["bootstrap.servers"], "-q"]
+        done = needletail(*words, "--idle-exit", "200ms", "--", "sh", "-c", self.COMMAND, timeout=120)
+        self.acknowledged += map(int, re.findall(r"^finished (\d+)$", done.stdout, re.MULTILINE))
+        return set(self.acknowledged)
+
+    def check(self) -> None:
+        eventually(lambda: self._run_tasks() == set(range(self._enqueued)), 60, what="every task finishes")
+
+
 class Workload:
     """Runs all clients against three brokers. Leaving the block checks that nothing was lost or duplicated."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, *others: Worker) -> None:
         cluster.create("events")
         cluster.create("transfers")
         self._producer, self._consumer = IdempotentProducer(cluster), GroupConsumer(cluster)
-        self._workers = [self._producer, self._consumer, TransactionalProducer(cluster), ZnodeWriter(cluster)]
+        self._workers = [self._producer, self._consumer, TransactionalProducer(cluster), ZnodeWriter(cluster), *others]
 
     def __enter__(self) -> Self:
         for worker in self._workers:

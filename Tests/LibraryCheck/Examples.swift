@@ -1,8 +1,9 @@
 import Needletail
 import NeedletailLifecycle
 import ServiceLifecycle
+import UnixSignals
 
-// docs/swift-library.md quotes these functions.
+// docs/use/swift-library.md quotes these functions.
 
 func produceAndConsume(_ cluster: ClientConfiguration) async throws {
     try await Admin(cluster).createTopic("orders", partitions: 3)

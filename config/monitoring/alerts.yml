@@ -1,4 +1,4 @@
-# Prometheus alert rules for Needletail; see docs/monitoring.md. The thresholds are starting points.
+# Prometheus alert rules for Needletail; see docs/reference/alerts.md. The thresholds are starting points.
 #
 # The name of the scrape job must contain "needletail". To monitor several clusters, give each one's targets a
 # `cluster` label. After a change, run: promtool test rules *_test.yml

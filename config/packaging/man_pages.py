@@ -22,7 +22,7 @@ ROOT_OPTIONS = [
 FILES = [
     ("/etc/needletail/broker.properties", "The configuration of needletail.service."),
     ("/var/lib/needletail", "The service's data. Removing or purging the package keeps it."),
-    ("share/doc/needletail/docs", "The manual, under /usr or /usr/local. cli.md lists the exit codes."),
+    ("share/doc/needletail/docs", "The manual, under /usr or /usr/local. use/command-line.md lists the exit codes."),
 ]
 
 

@@ -10,20 +10,24 @@ package struct Setting<Value: SettingValue>: AnySetting {
     ///   - reach: of a broker property. The other scopes can always change at run time.
     ///   - synonyms: the broker properties that supply the value if this one is not set, the strongest first.
     ///   - memoryDivisor: for a large memory limit. On a small host, the default is at most this part of the memory.
+    ///   - isDefaultHidden: clients see no default, because Kafka has none. The summary states it instead.
     package init(
         _ name: String, _ defaultValue: Value, in validator: ConfigValidator = .any,
         as type: ConfigType = Value.configType, of scope: ConfigDefinition.Scope = .broker,
         reach: ConfigDefinition.Reach = .readOnly, effect: ConfigDefinition.Effect = .now,
         ofListeners: Bool = false, isListed: Bool = true, from synonyms: [ConfigSynonym] = [],
-        memoryDivisor: Int? = nil,
+        memoryDivisor: Int? = nil, isDefaultHidden: Bool = false,
         _ summary: String
     ) {
         self.defaultValue = defaultValue
+        let text = defaultValue.configText
         definition = ConfigDefinition(
-            name: name, type: type, defaultValue: defaultValue.configText, validator: validator, scope: scope,
+            name: name, type: type, defaultValue: isDefaultHidden ? nil : text, validator: validator,
+            scope: scope,
             reach: scope == .broker ? reach : .clusterWide, effect: effect,
             isListeners: ofListeners || reach == .perListener, isListed: isListed, synonyms: synonyms,
-            memoryDivisor: memoryDivisor, summary: summary)
+            memoryDivisor: memoryDivisor,
+            summary: isDefaultHidden ? "\(summary) Unset: \(text ?? "none")." : summary)
     }
 
     package var name: String { definition.name }

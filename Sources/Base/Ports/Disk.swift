@@ -22,6 +22,12 @@ package protocol Disk: AnyObject, Sendable {
     /// Removes a file; its id is forgotten. One that is not there is no error.
     func remove(_ path: String) throws(DiskError)
     func exists(_ path: String) -> Bool
+    /// While set, a large file that is removed may keep its blocks until `reclaim`. Never blocks.
+    func deferReclaiming(_ isDeferred: Bool)
+    /// The size of those files. Never blocks.
+    var reclaimableBytes: Int64 { get }
+    /// Frees about that many of their bytes.
+    func reclaim(_ byteCount: Int64)
 
     /// Names a file for reading and writing. Descriptors are opened and closed behind the id, as the cache sees fit.
     /// - Throws: `.notFound` with `.existing`, `.exists` with `.createNew`.
@@ -48,6 +54,8 @@ package protocol Disk: AnyObject, Sendable {
     /// Sets blocks aside up to `size` without changing the file's size. `truncate` releases them.
     /// - Returns: false if the disk is full, or the file system cannot do it.
     func reserve(_ file: FileID, upTo size: Int64) -> Bool
+    /// Starts to write the range to the disk. It promises nothing, and leaves any error for the next `sync` to report.
+    func startWriteBack(_ file: FileID, at position: Int64, count: Int)
     /// Blocks until the target is on stable storage. After a throw the directory must be taken offline: the kernel may
     /// have dropped the pages, so that a second sync would lie.
     func sync(_ target: SyncTarget) throws(DiskError)
@@ -74,6 +82,10 @@ extension Disk {
     package var isSyncAllReliable: Bool { true }
     package func fileIdentity(_ path: String) -> UInt64? { nil }
     package func fingerprint(ofDirectory directory: String) -> UInt64? { nil }
+    package func deferReclaiming(_ isDeferred: Bool) {}
+    package var reclaimableBytes: Int64 { 0 }
+    package func reclaim(_ byteCount: Int64) {}
+    package func startWriteBack(_ file: FileID, at position: Int64, count: Int) {}
     package func releaseDescriptor(of file: FileID) {}
     package func discardWriteErrors(of file: FileID?) {}
     package func dropCache(_ file: FileID, in range: Range<Int64>) {}

@@ -165,6 +165,10 @@ package enum Canary: UInt8, CaseIterable, Sendable {
         case keepsExpiredMembership = 79
         /// An elected master continues while its ZooKeeper session is in doubt.
         case keepsDoubtfulLeadership = 80
+        /// A follower acknowledges streamed records before they are durable.
+        case acknowledgesUnsyncedStream = 81
+        /// A partition that leaves a replication stream is not fetched again.
+        case forgetsUnstreamedPartition = 82
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

@@ -53,10 +53,9 @@ struct AlterConfigsHandler: APIHandler {
     private static func response(_ results: [ConfigChanges.Result]) -> AlterConfigsResponse {
         var response = AlterConfigsResponse()
         response.responses = results.map { key, error in
-            var result = AlterConfigsResponse.AlterConfigsResourceResponse()
-            (result.resourceType, result.resourceName) = (key.type, key.name.text)
-            (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
-            return result
+            .init(
+                errorCode: error?.code.rawValue ?? 0, errorMessage: error?.message, resourceType: key.type,
+                resourceName: key.name.text)
         }
         return response
     }

@@ -11,9 +11,7 @@ struct AlterPartitionReassignmentsHandler: AnyBrokerHandler {
 
     let controller: ControllerClient
 
-    static func accesses(of request: Request, version: Int16) -> [Access] {
-        [Access(.alter, .cluster)]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [Access(.alter, .cluster)] }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
         let moves = request.topics.flatMap { topic in
@@ -27,22 +25,18 @@ struct AlterPartitionReassignmentsHandler: AnyBrokerHandler {
             .reassignPartitions(moves, allowsFactorChange: request.allowReplicationFactorChange),
             deadline: reply.context.deadline(afterMs: request.timeoutMs)
         ) { outcome in
-            var response = AlterPartitionReassignmentsResponse()
-            response.allowReplicationFactorChange = request.allowReplicationFactorChange
+            var response = Response(allowReplicationFactorChange: request.allowReplicationFactorChange)
             // The Java client retries NOT_CONTROLLER only at the top level.
             if let error = outcome.error, error.code == .notController {
                 (response.errorCode, response.errorMessage) = (error.code.rawValue, error.message)
             }
             response.responses = outcome.resultsByTopic(
-                for: moves.map { PartitionName(topic: $0.topic, partition: $0.partition) }
+                for: moves.map { TopicPartition(topic: $0.topic, partition: $0.partition) }
             ).map { name, results in
-                var topic = AlterPartitionReassignmentsResponse.ReassignableTopicResponse()
-                topic.name = name
+                var topic = Response.ReassignableTopicResponse(name: name)
                 topic.partitions = results.map { result in
-                    var partition = AlterPartitionReassignmentsResponse.ReassignablePartitionResponse()
-                    (partition.partitionIndex, partition.errorCode) = (
-                        result.partition, result.error?.code.rawValue ?? 0
-                    )
+                    var partition = Response.ReassignablePartitionResponse(
+                        partitionIndex: result.partition, errorCode: result.error?.code.rawValue ?? 0)
                     partition.errorMessage =
                         result.error?.code == .noReassignmentInProgress ? nil : result.error?.message
                     return partition

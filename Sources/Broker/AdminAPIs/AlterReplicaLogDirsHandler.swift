@@ -13,9 +13,7 @@ struct AlterReplicaLogDirsHandler: APIHandler {
 
     let mover: LogMover
 
-    static func accesses(of request: Request, version: Int16) -> [Access] {
-        [Access(.alter, .cluster)]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [Access(.alter, .cluster)] }
 
     static func route(_ request: Request, with router: Router) -> Route<Request> {
         guard router.isBrokerAmbiguous else {
@@ -48,27 +46,21 @@ struct AlterReplicaLogDirsHandler: APIHandler {
     }
 
     private static func response(
-        to request: AlterReplicaLogDirsRequest, move: (TopicPartition, _ path: String) -> ErrorCode
-    ) -> AlterReplicaLogDirsResponse {
-        var results: [ExactText: [AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult]] = [:]
+        to request: Request, move: (TopicPartition, _ path: String) -> ErrorCode
+    ) -> Response {
+        var results: [ExactText: [Response.AlterReplicaLogDirPartitionResult]] = [:]
         for directory in request.dirs {
             for topic in directory.topics {
                 for index in Set(topic.partitions).sorted() {
-                    var result = AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult()
-                    result.partitionIndex = index
+                    var result = Response.AlterReplicaLogDirPartitionResult(partitionIndex: index)
                     result.errorCode =
                         move(TopicPartition(topic: topic.name, partition: index), directory.path).rawValue
                     results[topic.name.exact, default: []].append(result)
                 }
             }
         }
-        var response = AlterReplicaLogDirsResponse()
-        response.results = results.keys.sorted().map { name in
-            var topic = AlterReplicaLogDirsResponse.AlterReplicaLogDirTopicResult()
-            (topic.topicName, topic.partitions) = (name.text, results[name]!)
-            return topic
-        }
-        return response
+        return Response(
+            results: results.keys.sorted().map { .init(topicName: $0.text, partitions: results[$0]!) })
     }
 }
 

@@ -15,7 +15,7 @@ extension CommandOutcome {
     }
 
     /// The results of a command about partitions, or its error for each partition in `asked`.
-    func resultsByTopic(for asked: [PartitionName]) -> [(topic: String, results: [PartitionAnswer])] {
+    func resultsByTopic(for asked: [TopicPartition]) -> [(topic: String, results: [PartitionAnswer])] {
         let results: [PartitionAnswer]
         if case .done(.partitionsAnswered(let answered)) = self {
             results = answered

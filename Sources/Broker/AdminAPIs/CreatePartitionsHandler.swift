@@ -27,7 +27,7 @@ struct CreatePartitionsHandler: APIHandler {
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
         var quota = MutationQuota(loop.broker, reply.context, image: loop.image, strictFrom: 3)
-        var throttled: [CreatePartitionsResponse.CreatePartitionsTopicResult] = []
+        var throttled: [Response.CreatePartitionsTopicResult] = []
         let admitted = request.topics.filter { topic in
             let added =
                 loop.image.topic(named: topic.name).map { Int(topic.count) - Int($0.partitionCount) } ?? 0
@@ -47,29 +47,21 @@ struct CreatePartitionsHandler: APIHandler {
             guard case .done(.partitionsCreated(let created)) = outcome else {
                 return reply.send(Self.response(to: request, outcome.failure))
             }
-            var response = CreatePartitionsResponse()
-            response.results = created.map { Self.result($0.topic, $0.error) } + throttled
+            var response = Response(results: created.map { Self.result($0.topic, $0.error) } + throttled)
             quota.settle(rejected: created.filter { $0.error != nil }.map(\.topic))
             response.throttleTimeMs = quota.throttleMs
             reply.send(response)
         }
     }
 
-    private static func response(to request: CreatePartitionsRequest, _ error: MetadataError)
-        -> CreatePartitionsResponse
-    {
-        var response = CreatePartitionsResponse()
-        response.results = request.topics.map { result($0.name, error) }
-        return response
+    private static func response(to request: Request, _ error: MetadataError) -> Response {
+        Response(results: request.topics.map { result($0.name, error) })
     }
 
     private static func result(_ name: String, _ error: MetadataError?)
-        -> CreatePartitionsResponse.CreatePartitionsTopicResult
+        -> Response.CreatePartitionsTopicResult
     {
-        var result = CreatePartitionsResponse.CreatePartitionsTopicResult()
-        result.name = name
-        (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
-        return result
+        .init(name: name, errorCode: error?.code.rawValue ?? 0, errorMessage: error?.message)
     }
 }
 

@@ -34,7 +34,7 @@ final class CreateTopicsHandler: APIHandler {
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
         var quota = MutationQuota(loop.broker, reply.context, image: loop.image, strictFrom: 6)
-        var throttled: [CreateTopicsResponse.CreatableTopicResult] = []
+        var throttled: [Response.CreatableTopicResult] = []
         let admitted = request.topics.filter { topic in
             if request.validateOnly || quota.admit(partitions: newPartitions(of: topic), of: topic.name) {
                 return true
@@ -63,7 +63,7 @@ final class CreateTopicsHandler: APIHandler {
         }
     }
 
-    private func newPartitions(of topic: CreateTopicsRequest.CreatableTopic) -> Int {
+    private func newPartitions(of topic: Request.CreatableTopic) -> Int {
         if loop.image.topic(named: topic.name) != nil { return 0 }
         if !topic.assignments.isEmpty { return topic.assignments.count }
         return topic.numPartitions == -1
@@ -71,15 +71,15 @@ final class CreateTopicsHandler: APIHandler {
     }
 
     private func response(
-        to request: CreateTopicsRequest, _ created: [CreatedTopic], _ context: RequestContext
+        to request: Request, _ created: [CreatedTopic], _ context: RequestContext
     )
-        -> CreateTopicsResponse
+        -> Response
     {
         let configs = TopicConfigAnswers(loop.effectiveConfigs, Self.config)
         let permissions = loop.permissions(for: context)
         // A topic that was created occurs once in the request.
         let asked = Dictionary(request.topics.map { ($0.name.exact, $0) }) { first, _ in first }
-        var response = CreateTopicsResponse()
+        var response = Response()
         response.topics = created.map { topic in
             var result = Self.result(topic.name, topic.error)
             if topic.error != nil { return result }
@@ -101,28 +101,18 @@ final class CreateTopicsHandler: APIHandler {
         return response
     }
 
-    private static func response(to request: CreateTopicsRequest, _ error: MetadataError)
-        -> CreateTopicsResponse
-    {
-        var response = CreateTopicsResponse()
-        response.topics = request.topics.map { result($0.name, error) }
-        return response
+    private static func response(to request: Request, _ error: MetadataError) -> Response {
+        Response(topics: request.topics.map { result($0.name, error) })
     }
 
-    private static func config(_ config: ResolvedConfig) -> CreateTopicsResponse.CreatableTopicConfigs {
-        var result = CreateTopicsResponse.CreatableTopicConfigs()
-        (result.name, result.value) = (config.name, config.isSensitive ? nil : config.value)
-        (result.configSource, result.isSensitive) = (config.source.rawValue, config.isSensitive)
-        return result
+    private static func config(_ config: ResolvedConfig) -> Response.CreatableTopicConfigs {
+        .init(
+            name: config.name, value: config.isSensitive ? nil : config.value,
+            configSource: config.source.rawValue, isSensitive: config.isSensitive)
     }
 
-    private static func result(_ name: String, _ error: MetadataError?)
-        -> CreateTopicsResponse.CreatableTopicResult
-    {
-        var result = CreateTopicsResponse.CreatableTopicResult()
-        result.name = name
-        (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
-        return result
+    private static func result(_ name: String, _ error: MetadataError?) -> Response.CreatableTopicResult {
+        .init(name: name, errorCode: error?.code.rawValue ?? 0, errorMessage: error?.message)
     }
 }
 

@@ -45,20 +45,15 @@ struct DeleteRecordsHandler: APIHandler {
         }
     }
 
-    private static func response(to request: DeleteRecordsRequest, nextOutcome: () -> RecordDeleter.Outcome)
-        -> DeleteRecordsResponse
-    {
-        var response = DeleteRecordsResponse()
+    private static func response(to request: Request, nextOutcome: () -> RecordDeleter.Outcome) -> Response {
+        var response = Response()
         response.topics = request.topics.map { asked in
-            var topic = DeleteRecordsResponse.DeleteRecordsTopicResult()
-            topic.name = asked.name
+            var topic = Response.DeleteRecordsTopicResult(name: asked.name)
             topic.partitions = asked.partitions.map { partition in
                 let (start, error) = nextOutcome()
-                var result = DeleteRecordsResponse.DeleteRecordsPartitionResult()
-                (result.partitionIndex, result.lowWatermark, result.errorCode) = (
-                    partition.partitionIndex, start.value, error.rawValue
-                )
-                return result
+                return Response.DeleteRecordsPartitionResult(
+                    partitionIndex: partition.partitionIndex, lowWatermark: start.value,
+                    errorCode: error.rawValue)
             }
             return topic
         }

@@ -16,11 +16,10 @@ struct DeleteTopicsHandler: AnyBrokerHandler {
     static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = DeleteTopicsResponse()
-        response.responses = topics(in: request, version: version).map {
-            result($0.name, $0.id, MetadataError(error))
-        }
-        return response
+        Response(
+            responses: topics(in: request, version: version).map {
+                result($0.name, $0.id, MetadataError(error))
+            })
     }
 
     private func protection(of name: String) -> InternalTopic? {
@@ -28,7 +27,7 @@ struct DeleteTopicsHandler: AnyBrokerHandler {
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
-        var response = DeleteTopicsResponse()
+        var response = Response()
         var references: [TopicReference] = []
         let isForced = reply.context.clientID == InternalTopic.forceDeleteClientID
         let permissions = loop.permissions(for: reply.context)
@@ -79,7 +78,7 @@ struct DeleteTopicsHandler: AnyBrokerHandler {
 
     /// Only a principal that may describe a topic learns whether it exists, or which name an id has.
     private func denial(_ name: String?, _ id: TopicID, _ permissions: Permissions)
-        -> DeleteTopicsResponse.DeletableTopicResult?
+        -> Response.DeletableTopicResult?
     {
         let describe = Access(.describe, topic: name ?? "", id: id)
         let isVisible = permissions.allows(describe)
@@ -95,19 +94,14 @@ struct DeleteTopicsHandler: AnyBrokerHandler {
         }
     }
 
-    private static func topics(in request: DeleteTopicsRequest, version: Int16) -> [(
-        name: String?, id: TopicID
-    )] {
+    private static func topics(in request: Request, version: Int16) -> [(name: String?, id: TopicID)] {
         version >= 6 ? request.topics.map { ($0.name, $0.topicId) } : request.topicNames.map { ($0, .zero) }
     }
 
     private static func result(_ name: String?, _ id: TopicID, _ error: MetadataError?)
-        -> DeleteTopicsResponse.DeletableTopicResult
+        -> Response.DeletableTopicResult
     {
-        var result = DeleteTopicsResponse.DeletableTopicResult()
-        (result.name, result.topicId) = (name, id)
-        (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
-        return result
+        .init(name: name, topicId: id, errorCode: error?.code.rawValue ?? 0, errorMessage: error?.message)
     }
 }
 

@@ -6,26 +6,23 @@ import Vocabulary
 
 /// DescribeLogDirs (35): the replicas in each log directory, and their sizes. Source: KIP-113, KIP-827.
 struct DescribeLogDirsHandler: APIHandler {
+    typealias Request = DescribeLogDirsRequest
+
     let inventory: LogDirectoryInventory
 
-    static func accesses(of request: DescribeLogDirsRequest, version: Int16) -> [Access] {
-        [Access(.describe, .cluster)]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [Access(.describe, .cluster)] }
 
-    static func route(_ request: DescribeLogDirsRequest, with router: Router) -> Route<
-        DescribeLogDirsRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .brokerNotAvailable)
     }
 
-    func handle(_ request: DescribeLogDirsRequest, _ reply: Reply<DescribeLogDirsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let wanted = request.topics?.reduce(into: [ExactText: Set<Int32>]()) {
             $0[$1.topic.exact, default: []].formUnion($1.partitions)
         }
-        var response = DescribeLogDirsResponse()
+        var response = Response()
         response.results = inventory.describe(wanted).map { directory in
-            var result = DescribeLogDirsResponse.DescribeLogDirsResult()
-            result.logDir = directory.path
+            var result = Response.DescribeLogDirsResult(logDir: directory.path)
             guard !directory.isOffline else {
                 result.errorCode = ErrorCode.kafkaStorageError.rawValue
                 return result
@@ -47,18 +44,16 @@ struct DescribeLogDirsHandler: APIHandler {
     }
 
     private static func topic(
-        _ name: String, _ partitions: [DescribeLogDirsResponse.DescribeLogDirsPartition]
-    ) -> DescribeLogDirsResponse.DescribeLogDirsTopic {
-        var topic = DescribeLogDirsResponse.DescribeLogDirsTopic()
-        (topic.name, topic.partitions) = (name, partitions)
-        return topic
+        _ name: String, _ partitions: [Response.DescribeLogDirsPartition]
+    ) -> Response.DescribeLogDirsTopic {
+        .init(name: name, partitions: partitions)
     }
 
     private static func partition(_ replica: LogDirectoryInventory.Replica)
-        -> DescribeLogDirsResponse.DescribeLogDirsPartition
+        -> Response.DescribeLogDirsPartition
     {
-        var partition = DescribeLogDirsResponse.DescribeLogDirsPartition()
-        (partition.partitionIndex, partition.partitionSize) = (replica.index, replica.bytes)
+        var partition = Response.DescribeLogDirsPartition(
+            partitionIndex: replica.index, partitionSize: replica.bytes)
         (partition.remoteBytes, partition.uploadLagBytes, partition.offsetsToDownload) =
             replica.remote ?? (-1, -1, -1)
         return partition

@@ -20,9 +20,7 @@ final class ElectLeadersHandler: AnyBrokerHandler {
         self.controller = controller
     }
 
-    static func accesses(of request: Request, version: Int16) -> [Access] {
-        [Access(.alter, .cluster)]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [Access(.alter, .cluster)] }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         var response = response(to: request, .refused(MetadataError(error)))
@@ -58,27 +56,21 @@ final class ElectLeadersHandler: AnyBrokerHandler {
     }
 
     /// Nil: all partitions.
-    private static func partitions(in request: ElectLeadersRequest) -> [PartitionName]? {
+    private static func partitions(in request: Request) -> [TopicPartition]? {
         request.topicPartitions?.flatMap { topic in
-            topic.partitions.map { PartitionName(topic: topic.topic, partition: $0) }
+            topic.partitions.map { TopicPartition(topic: topic.topic, partition: $0) }
         }
     }
 
-    private static func response(to request: ElectLeadersRequest, _ outcome: CommandOutcome)
-        -> ElectLeadersResponse
-    {
-        var response = ElectLeadersResponse()
+    private static func response(to request: Request, _ outcome: CommandOutcome) -> Response {
+        var response = Response()
         response.replicaElectionResults = outcome.resultsByTopic(for: partitions(in: request) ?? []).map {
             name, results in
-            var topic = ElectLeadersResponse.ReplicaElectionResult()
-            topic.topic = name
+            var topic = Response.ReplicaElectionResult(topic: name)
             topic.partitionResult = results.map { result in
-                var partition = ElectLeadersResponse.PartitionResult()
-                partition.partitionId = result.partition
-                (partition.errorCode, partition.errorMessage) = (
-                    result.error?.code.rawValue ?? 0, result.error?.message
-                )
-                return partition
+                .init(
+                    partitionId: result.partition, errorCode: result.error?.code.rawValue ?? 0,
+                    errorMessage: result.error?.message)
             }
             return topic
         }

@@ -69,10 +69,9 @@ struct IncrementalAlterConfigsHandler: APIHandler {
     private static func response(_ results: [ConfigChanges.Result]) -> IncrementalAlterConfigsResponse {
         var response = IncrementalAlterConfigsResponse()
         response.responses = results.map { key, error in
-            var result = IncrementalAlterConfigsResponse.AlterConfigsResourceResponse()
-            (result.resourceType, result.resourceName) = (key.type, key.name.text)
-            (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
-            return result
+            .init(
+                errorCode: error?.code.rawValue ?? 0, errorMessage: error?.message, resourceType: key.type,
+                resourceName: key.name.text)
         }
         return response
     }

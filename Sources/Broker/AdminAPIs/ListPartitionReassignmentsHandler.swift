@@ -7,30 +7,26 @@ import Vocabulary
 
 /// ListPartitionReassignments (46). Source: KIP-455.
 struct ListPartitionReassignmentsHandler: AnyBrokerHandler {
+    typealias Request = ListPartitionReassignmentsRequest
+
     let loop: ControlEnvironment
 
-    static func accesses(of request: ListPartitionReassignmentsRequest, version: Int16) -> [Access] {
-        [Access(.describe, .cluster)]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [Access(.describe, .cluster)] }
 
-    func handle(
-        _ request: ListPartitionReassignmentsRequest, _ reply: Reply<ListPartitionReassignmentsResponse>
-    ) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let image = loop.image
         let wanted = request.topics.map {
             Dictionary($0.map { ($0.name.exact, Set($0.partitionIndexes)) }) { $0.union($1) }
         }
-        var response = ListPartitionReassignmentsResponse()
+        var response = Response()
         for state in wanted?.keys.sorted().compactMap({ image.topic(named: $0.text) }) ?? image.topicsByName {
-            var topic = ListPartitionReassignmentsResponse.OngoingTopicReassignment()
-            topic.name = state.name
+            var topic = Response.OngoingTopicReassignment(name: state.name)
             for (index, partition) in image.partitions(of: state).enumerated() where partition.isMoving {
                 guard wanted?[state.name.exact]?.contains(Int32(index)) ?? true else { continue }
-                var result = ListPartitionReassignmentsResponse.OngoingPartitionReassignment()
-                (result.partitionIndex, result.replicas) = (Int32(index), partition.replicas.map(\.value))
-                (result.addingReplicas, result.removingReplicas) = (
-                    partition.adding.map(\.value), partition.removing.map(\.value)
-                )
+                let result = Response.OngoingPartitionReassignment(
+                    partitionIndex: Int32(index), replicas: partition.replicas.map(\.value),
+                    addingReplicas: partition.adding.map(\.value),
+                    removingReplicas: partition.removing.map(\.value))
                 topic.partitions.append(result)
             }
             if !topic.partitions.isEmpty { response.topics.append(topic) }

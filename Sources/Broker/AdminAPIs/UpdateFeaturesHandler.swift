@@ -11,9 +11,7 @@ struct UpdateFeaturesHandler: AnyBrokerHandler {
 
     let controller: ControllerClient
 
-    static func accesses(of request: Request, version: Int16) -> [Access] {
-        [Access(.alter, .cluster)]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [Access(.alter, .cluster)] }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(to: request, MetadataError(error), version: version)
@@ -42,7 +40,7 @@ struct UpdateFeaturesHandler: AnyBrokerHandler {
     }
 
     private static func problem(
-        with update: UpdateFeaturesRequest.FeatureUpdateKey, from origin: RequestOrigin
+        with update: Request.FeatureUpdateKey, from origin: RequestOrigin
     ) -> String? {
         guard (1...3).contains(update.upgradeType) else {
             return
@@ -58,18 +56,12 @@ struct UpdateFeaturesHandler: AnyBrokerHandler {
             + "which cannot be \(level < fixed ? "downgraded" : "raised"). Needletail's own level is \(MetadataVersion.qualifiedFeature)."
     }
 
-    private static func response(to request: UpdateFeaturesRequest, _ error: MetadataError?, version: Int16)
-        -> UpdateFeaturesResponse
-    {
-        var response = UpdateFeaturesResponse()
+    private static func response(to request: Request, _ error: MetadataError?, version: Int16) -> Response {
+        var response = Response()
         if let error { (response.errorCode, response.errorMessage) = (error.code.rawValue, error.message) }
         guard version < 2 else { return response }
         response.results = request.featureUpdates.map { update in
-            var result = UpdateFeaturesResponse.UpdatableFeatureResult()
-            (result.feature, result.errorCode, result.errorMessage) = (
-                update.feature, response.errorCode, response.errorMessage
-            )
-            return result
+            .init(feature: update.feature, errorCode: response.errorCode, errorMessage: response.errorMessage)
         }
         return response
     }

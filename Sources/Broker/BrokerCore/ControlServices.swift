@@ -26,7 +26,7 @@ package final class ControlServices: LoopService {
     let isrMonitor: ISRMonitor
     let losses: LostReplicas
     let closedLogs: ClosedLogMonitor
-    let storage: StorageVerifier
+    package let storage: StorageVerifier
     let loader: PartitionLoader
     let reconciler: Reconciler
     let scrubber: LogScrubber
@@ -144,6 +144,7 @@ package final class ControlServices: LoopService {
         }
         syncer.resumeJournalRounds()
         maintenance.tick()
+        loop.broker.metrics.topicTraffic.measure(in: loop.broker.topology.current(), now: loop.now)
         publishMetrics()
     }
 

@@ -49,7 +49,7 @@ package final class DataLoop {
 
     /// The host asks before it buffers any of the frame.
     package func isAcceptable(frameLength: Int, on connection: BrokerConnection) -> Bool {
-        if connection.client.isOutbound { return services.peers.isAcceptable(frameLength: frameLength) }
+        if connection.client.isOutbound { return services.peers.frameLengths.contains(frameLength) }
         if let max = services.connections.authenticator.frameBytesMax(on: connection) {
             return (0...max).contains(frameLength)
         }
@@ -64,6 +64,14 @@ package final class DataLoop {
     {
         loop.begin(at: now)
         defer { finishCall() }
+        if let receiver = connection.receiver {
+            let lengths = connection.client.isOutbound ? services.peers.frameLengths : 8...1024
+            return LoopGuard.run {
+                connection.readFrames(UnsafeRawBufferPointer(bytes), lengths: lengths, in: loop.turn) {
+                    receiver.receive($0)
+                }
+            }
+        }
         if connection.client.isOutbound {
             return LoopGuard.run { services.peers.read(UnsafeRawBufferPointer(bytes), from: connection) }
         }
@@ -74,6 +82,9 @@ package final class DataLoop {
     package func closed(_ connection: BrokerConnection) {
         if connection.isClosed { return }
         connection.isClosed = true
+        let receiver = connection.receiver
+        connection.receiver = nil
+        receiver?.connectionClosed()
         if !connection.client.isOutbound { services.connections.closed(connection) }
         services.peers.closed(connection)
         finishCall()
@@ -100,36 +111,74 @@ package final class DataLoop {
         finishCall()
     }
 
+    /// The host calls this every `LoopLoads.intervalMs` with the thread's CPU use.
+    package func reportLoad(percent: Int, now: Moment) {
+        loop.begin(at: now)
+        switch loop.broker.loopLoads.report(percent, of: loop.id) {
+        case nil: return
+        case .spread(let target): move(all: false, to: target)
+        case .gather(let target): move(all: true, to: target)
+        }
+        finishCall()
+    }
+
+    private func move(all: Bool, to target: LoopID) {
+        let (clients, replicas) = (
+            services.connections.move(all: all, to: target), services.fetcher.move(all: all, to: target)
+        )
+        if all || !clients && !replicas { services.streams.close(all: all) }
+    }
+
     /// Runs what is due.
     /// - Returns: when to call again at the latest, or nil if nothing waits for a time.
     package func advance(to now: Moment) -> Instant? {
         loop.begin(at: now)
-        LoopGuard.run {
-            services.reader.beginTurn()
-            loop.timers.fire(at: now.instant)
-            loop.registry.advance()
+        services.reader.beginTurn()
+        if loop.nextWake <= now.instant {
+            LoopGuard.run { loop.runDue() }
+            finishCall()
         }
-        finishCall()
-        let wake = Instant.earliest(loop.timers.nextWake, loop.registry.nextWake)
-        return Instant.earliest(wake, loop.publishCounters())
+        sendRounds()
+        let wake = min(min(loop.nextWake, services.streams.nextRound), loop.endTurn() ?? .distantFuture)
+        return wake == .distantFuture ? nil : wake
     }
+
+    package var hasDirty: Bool { loop.turn.hasDirty }
 
     /// The connections that have bytes to send, must be closed, or may be read again.
     package func takeDirty() -> [BrokerConnection] { loop.turn.takeDirty() }
 
+    package var hasOutbound: Bool {
+        loop.turn.hasEffects || services.writer.hasWritesToStart || services.streams.nextRound <= loop.now
+    }
+
+    /// Ends a round: one journal write for each disk, and one send for each follower. Connections may be dirty afterwards.
     package func takeOutbound() -> [LoopEffect] {
-        services.writer.startWrites()
+        sendRounds()
+        if services.writer.hasWritesToStart { services.writer.startWrites() }
         return loop.turn.takeEffects()
+    }
+
+    @inline(__always)
+    private func sendRounds() {
+        if services.streams.nextRound <= loop.now { LoopGuard.run { services.streams.sendRounds() } }
     }
 
     /// Runs what the call has deferred. Each step can cause the others.
     private func finishCall() {
         LoopGuard.run {
-            repeat {
-                services.writer.runLocalWakeUps()
-                services.peers.flush()
-            } while services.fetcher.sendRequests() || services.writer.hasLocalWakeUps
+            while true {
+                if services.writer.hasLocalWakeUps {
+                    services.writer.runLocalWakeUps()
+                } else if services.peers.needsFlush {
+                    services.peers.flush()
+                } else if services.fetcher.hasRequests {
+                    services.fetcher.sendRequests()
+                } else {
+                    break
+                }
+            }
         }
-        services.writer.postWakeUps()
+        if services.writer.hasWakeUps { services.writer.postWakeUps() }
     }
 }

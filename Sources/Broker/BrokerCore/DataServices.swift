@@ -13,6 +13,7 @@ package final class DataServices {
     let reader: RequestReader
     package let writer: PartitionWriter
     package let fetcher: ReplicaFetcher
+    package let streams: LeaderStreams
     package let verifier: TransactionVerifier
 
     init(loop: LoopEnvironment, features: Features, seed: UInt64) {
@@ -23,6 +24,7 @@ package final class DataServices {
         reader = RequestReader(loop: loop, connections: connections, dispatcher: dispatcher)
         writer = PartitionWriter(loop: loop)
         fetcher = ReplicaFetcher(loop: loop, writer: writer, peers: peers)
+        streams = LeaderStreams(loop: loop, writer: writer)
         verifier = TransactionVerifier(loop: loop, peers: peers, dispatcher: dispatcher)
         openMailboxes()
         loop.registry.run(peers)
@@ -51,6 +53,7 @@ package final class DataServices {
         mailboxes.open(FollowerTask.self) { [self] in
             switch $0 {
             case .follow(let partitions): fetcher.leadersChanged(partitions)
+            case .adopt(let partition): fetcher.adopt(partition)
             case .fetchBatch(let partition, let offset, let broker, let callback):
                 BatchFetcher(loop: loop, peers: peers).fetch(partition, at: offset, from: broker, callback)
             }

@@ -21,6 +21,7 @@ package final class Broker: Sendable {
     package let earlyCopies = EarlyCopies()
     package let throttles = ReplicationThrottles()
     package let quotas: QuotaBuckets
+    package let loopLoads: LoopLoads
     package let startupSecurity: StartupSecurity = StartupSecurity()
 
     package init(
@@ -29,6 +30,7 @@ package final class Broker: Sendable {
     ) {
         self.quorum = quorum
         quotas = QuotaBuckets(config.quotas)
+        loopLoads = LoopLoads(count: config.dataLoops)
         readiness = Readiness(of: config.nodeID, electionWaitMs: config.quorum.electionWaitMs)
         health = NodeHealth(sessionTimeoutMs: config.quorum.brokerSessionMs)
         clock = ClusterClock(toleranceMs: config.quorum.clockSkewMaxMs)

@@ -47,6 +47,8 @@ package struct BrokerConfig: Sendable, SettingSource {
     package var diskMinFreeBytes: Int64
     package var diskThrottleFreeBytes: Int64
     package var journalBytesMax: Int64
+    /// The operator has not set that limit, so a high throughput may raise it.
+    package var journalFollowsThroughput: Bool = false
     package var tailBytesMax: Int
     package var tailWriteIntervalMs: Int64
     /// Nil: every request is allowed.
@@ -54,7 +56,6 @@ package struct BrokerConfig: Sendable, SettingSource {
     package var security: SecuritySettings = SecuritySettings()
     package var quotas: QuotaSettings
     package var quorum: QuorumSettings
-    package var zookeeper: ZooKeeperSettings
     /// Every static property by name as the operator gave it, for DescribeConfigs and the topic defaults.
     package var properties: [String: String] = [:]
     package var ignoredConfigs: IgnoredConfigs
@@ -78,7 +79,6 @@ package struct BrokerConfig: Sendable, SettingSource {
         requestForwarding = RequestForwarding(rawValue: values[NetworkProperties.requestForwarding])!
         quotas = QuotaSettings(values)
         quorum = QuorumSettings(values)
-        zookeeper = ZooKeeperSettings(values)
         ignoredConfigs = IgnoredConfigs(catalogues)
         self.catalogues = catalogues
     }
@@ -94,7 +94,7 @@ package struct BrokerConfig: Sendable, SettingSource {
 
     /// `replica.selector.class` names Kafka's selector by racks.
     package var sendsConsumersToTheirRack: Bool {
-        properties["replica.selector.class"]?.hasSuffix("RackAwareReplicaSelector") ?? false
+        properties["replica.selector.class"]?.hasSuffix("RackAwareReplicaSelector") == true
     }
 
     /// The endpoint that clients of `listener` are told.

@@ -36,7 +36,7 @@ package final class BrokerConnection {
     /// wait for those before it. The host then reads no more.
     package var wantsRead: Bool {
         !isClosing && output.byteCount + bytesAtPeers < outputMax && bytesAtDisks < Self.bytesAtDisksMax && nextRequest - nextReply < Self.requestsInFlightMax
-            && throttledUntil == nil && !isPaused && !isHeld && !awaitsTurn
+            && throttledUntil == nil && !isPaused && !isHeld && !awaitsTurn && !(drainsForMove && targetLoop != nil && hasRepliesOutstanding)
     }
     /// Not read before that point: the peer was told so by `throttle_time_ms` (KIP-219).
     package var throttledUntil: Instant?
@@ -69,6 +69,10 @@ package final class BrokerConnection {
     package var awaitsTurn = false
     /// The data loop that the host may move it to, once no request or response is in progress.
     package var targetLoop: LoopID?
+    /// It is not read until it has moved, because its pipelined requests would never leave it idle.
+    package var drainsForMove = false
+    /// Its owner must keep it alive until the connection is closed.
+    package unowned var receiver: (any FrameReceiver)?
 
     package init(id: UInt64, listener: String, peer: String) {
         self.id = id

@@ -8,16 +8,16 @@ package enum LoopEffect: Sendable {
     case sync(SyncRequest)
     /// A hint: these bytes may go to the disk by and by.
     case writeBack(FileRange)
-    case work(WorkRequest)
+    indirect case work(WorkRequest)
     /// The host posts what the closure makes of the result.
     indirect case object(ObjectRequest, @Sendable (ObjectResult) -> Mail)
-    case log(LogLine)
+    indirect case log(LogLine)
     /// Connects to a peer. Not for the control loop, which has no connections.
-    case dial(Dial)
+    indirect case dial(Dial)
     /// The control loop is through with its start: clients may come.
     case up
     /// The broker cannot come up, or go on, and why: its process is to end.
-    case failed(StartError)
+    indirect case failed(StartError)
 }
 
 /// A connection to make. The loop that asked gets one answer, unless it ends first: it was made, or why not, two seconds

@@ -2,7 +2,7 @@ package import Vocabulary
 
 /// A part of a loop that has a deadline of its own. For a single action, use the loop's timers.
 package protocol LoopService: AnyObject {
-    /// Called on every turn, so it must return at once unless something is due.
+    /// Must return at once unless something is due. A data loop calls it only as `LoopEnvironment.wakeServices` says.
     func advance()
     /// When the next turn must begin at the latest.
     var nextWake: Instant? { get }

@@ -7,8 +7,8 @@ package final class LoopTurn {
     /// The wall clock as the host read it.
     package private(set) var systemTime: Timestamp
     private let clock: ClusterClock?
-    private var effects: [LoopEffect] = []
-    private var dirty: [BrokerConnection] = []
+    private var effects = WorkList<LoopEffect>()
+    private var dirty = WorkList<BrokerConnection>()
 
     package init(now: Moment, clock: ClusterClock? = nil) {
         self.clock = clock
@@ -23,10 +23,14 @@ package final class LoopTurn {
         effects.append(.log(LogLine(level, message, fields)))
     }
 
-    package func takeEffects() -> [LoopEffect] {
-        if effects.isEmpty { return [] }
-        defer { effects.removeAll(keepingCapacity: true) }
-        return effects
+    package var hasEffects: Bool { !effects.isEmpty }
+
+    package func takeEffects() -> [LoopEffect] { effects.take() }
+
+    /// Frees what the host has taken.
+    package func releaseTaken() {
+        effects.release()
+        dirty.release()
     }
 
     // MARK: - Connections
@@ -47,10 +51,8 @@ package final class LoopTurn {
     package var hasDirty: Bool { !dirty.isEmpty }
 
     package func takeDirty() -> [BrokerConnection] {
-        if dirty.isEmpty { return [] }
-        for connection in dirty { connection.isDirty = false }
-        defer { dirty.removeAll(keepingCapacity: true) }
-        return dirty
+        for connection in dirty.elements { connection.isDirty = false }
+        return dirty.take()
     }
 }
 

@@ -1,3 +1,5 @@
+package import CommitLog
+package import Partitions
 import Vocabulary
 
 /// What a connection still has to send, in order: bytes and regions of files.
@@ -50,6 +52,15 @@ package final class OutputQueue {
 
     package func append(_ region: FileRegion) {
         if region.byteCount > 0 { regions.append(PlacedRegion(at: written, region: region)) }
+    }
+
+    /// Copies a small slice that is still in its segment's tail, which costs less than a region.
+    package func append(_ slice: LogSlice, of partition: Partition) {
+        if slice.byteCount <= 4096, byteCount + slice.byteCount <= keptCapacityMax, let source = slice.file.tail {
+            if source.copy(at: slice.position, into: reserve(slice.byteCount)) == 0 { return }
+            (tail, written) = (tail - slice.byteCount, written - slice.byteCount)
+        }
+        append(FileRegion(slice, on: partition.disk.disk))
     }
 
     /// Moves all of `other` behind what is here.
@@ -111,6 +122,8 @@ package final class OutputQueue {
             }
         }
         if isEmpty { clear() }
+        // A stream's queue may never be empty.
+        if regionsSent > 256, 2 * regionsSent > regions.count { regions.removeFirst(exchange(&regionsSent, with: 0)) }
     }
 
     /// Nobody will read what is here.
@@ -119,9 +132,9 @@ package final class OutputQueue {
     private func clear() {
         head = 0
         tail = 0
-        regions.removeAll(keepingCapacity: regions.count <= 64)
+        if !regions.isEmpty { regions.removeAll(keepingCapacity: regions.count <= 64) }
         regionsSent = 0
-        if storage.count > Self.keptCapacityMax {
+        if storage.count > keptCapacityMax {
             storage.deallocate()
             storage = UnsafeMutableRawBufferPointer(start: nil, count: 0)
         }
@@ -143,7 +156,7 @@ package final class OutputQueue {
     }
 
     /// An idle connection keeps no more than this.
-    private static let keptCapacityMax = 16 * 1024
+    var keptCapacityMax = 16 * 1024
 }
 
 extension Int {

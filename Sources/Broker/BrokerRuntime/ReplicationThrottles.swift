@@ -6,6 +6,7 @@ package final class ReplicationThrottles: Sendable {
     package let leader = ByteRate()
     package let follower = ByteRate()
     package let logDirectories = ByteRate()
+    package let moves: MoveThrottles = MoveThrottles()
 
     package init() {}
 }
@@ -23,9 +24,9 @@ package final class ByteRate: Sendable {
     /// - Parameter bytesPerSecond: `.max`: as fast as can be.
     package init() {}
 
-    package func limit(to bytesPerSecond: Int64) {
+    package func limit(to bytesPerSecond: Int64, endsWait: Bool = true) {
         // A higher rate ends the wait that the lower one imposed.
-        if perSecond.exchange(bytesPerSecond, ordering: .relaxed) < bytesPerSecond { freeAt.withLock { $0 = Instant(nanoseconds: 0) } }
+        if perSecond.exchange(bytesPerSecond, ordering: .relaxed) < bytesPerSecond, endsWait { freeAt.withLock { $0 = Instant(nanoseconds: 0) } }
     }
 
     package func charge(_ byteCount: Int, at now: Instant) {

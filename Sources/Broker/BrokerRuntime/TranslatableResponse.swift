@@ -6,33 +6,21 @@ protocol TranslatableResponse: Message {
     mutating func translateErrors(_ translation: ErrorTranslation)
 }
 
-extension HeartbeatResponse: TranslatableResponse {
+protocol TopLevelErrorResponse: TranslatableResponse {
+    var errorCode: Int16 { get set }
+}
+
+extension TopLevelErrorResponse {
     mutating func translateErrors(_ translation: ErrorTranslation) { translation.apply(to: &errorCode) }
 }
 
-extension SyncGroupResponse: TranslatableResponse {
-    mutating func translateErrors(_ translation: ErrorTranslation) { translation.apply(to: &errorCode) }
-}
-
-extension InitProducerIdResponse: TranslatableResponse {
-    mutating func translateErrors(_ translation: ErrorTranslation) { translation.apply(to: &errorCode) }
-}
-
-extension AddOffsetsToTxnResponse: TranslatableResponse {
-    mutating func translateErrors(_ translation: ErrorTranslation) { translation.apply(to: &errorCode) }
-}
-
-extension EndTxnResponse: TranslatableResponse {
-    mutating func translateErrors(_ translation: ErrorTranslation) { translation.apply(to: &errorCode) }
-}
-
-extension ListTransactionsResponse: TranslatableResponse {
-    mutating func translateErrors(_ translation: ErrorTranslation) { translation.apply(to: &errorCode) }
-}
-
-extension UnregisterBrokerResponse: TranslatableResponse {
-    mutating func translateErrors(_ translation: ErrorTranslation) { translation.apply(to: &errorCode) }
-}
+extension HeartbeatResponse: TopLevelErrorResponse {}
+extension SyncGroupResponse: TopLevelErrorResponse {}
+extension InitProducerIdResponse: TopLevelErrorResponse {}
+extension AddOffsetsToTxnResponse: TopLevelErrorResponse {}
+extension EndTxnResponse: TopLevelErrorResponse {}
+extension ListTransactionsResponse: TopLevelErrorResponse {}
+extension UnregisterBrokerResponse: TopLevelErrorResponse {}
 
 extension DeleteTopicsResponse: TranslatableResponse {
     mutating func translateErrors(_ translation: ErrorTranslation) {

@@ -25,22 +25,48 @@ extension DescribeClusterResponse.Statistics {
         if request.trafficSeconds > 0 {
             traffic = metrics.history.samples(ofLast: Int(request.trafficSeconds), now: now.timestamp).map {
                 second, sample in
-                var entry = DescribeClusterResponse.TrafficSample()
-                (entry.second, entry.latencyCounts) = (second, sample.latency.counts)
-                (entry.producedBytes, entry.producedRecords) = (sample.producedBytes, sample.producedRecords)
-                entry.fetchedBytes = sample.fetchedBytes
-                return entry
+                DescribeClusterResponse.TrafficSample(
+                    second: second, producedBytes: sample.producedBytes,
+                    producedRecords: sample.producedRecords, fetchedBytes: sample.fetchedBytes,
+                    latencyCounts: sample.latency.counts, phaseNanoseconds: sample.phases.values,
+                    followerWaits: sample.followerWaitMs.sorted { $0.key < $1.key }.map {
+                        .init(brokerId: $0.value, waitMs: $1)
+                    })
             }
+        }
+        if request.includeRates { addRates(byPartitionOf: Set(request.partitionRatesOf), loop) }
+        backlog = metrics.backlogs.samples(of: request.historyOfGroup.exact, now: now.instant).map {
+            DescribeClusterResponse.BacklogSample(
+                ageMs: now.instant.milliseconds(since: $0), waiting: $1.waiting, scheduled: $1.scheduled,
+                inFlight: $1.inFlight, oldestMs: $1.oldestMs)
         }
         guard let topic = loop.topology.image.topicIDs[request.clientsOfTopic.exact] else { return }
         clients = metrics.topicClients.rates(on: topic, now: now.instant).prefix(Self.clientsMax).map {
             rates in
-            var entry = DescribeClusterResponse.ClientRates()
-            (entry.clientId, entry.host) = (rates.client.id.text, rates.client.address)
+            var entry = DescribeClusterResponse.ClientRates(
+                clientId: rates.client.id.text, host: rates.client.address)
             entry.principal = String(
                 decoding: rates.client.principal.name.text.utf8.prefix(1024), as: UTF8.self)
             (entry.producedBytesPerSecond, entry.fetchedBytesPerSecond) = (rates.produced, rates.fetched)
             return entry
+        }
+    }
+
+    /// Any other topic has one entry, for partition -1.
+    private mutating func addRates(byPartitionOf detailed: Set<String>, _ loop: LoopEnvironment) {
+        hasRates = true
+        let named = loop.broker.metrics.topicTraffic.rates.compactMap { id, rates in
+            loop.topology.image.topic(id).map { (name: $0.name, rates: rates) }
+        }
+        for (name, partitions) in named.sorted(by: { $0.name < $1.name }) {
+            let isDetailed = detailed.contains(name)
+            for (index, rate) in partitions.enumerated() {
+                if isDetailed || index == 0 {
+                    rates.append(.init(topic: name, partition: isDetailed ? rate.partition : -1))
+                }
+                rates[rates.count - 1].producedBytesPerSecond += rate.produced
+                rates[rates.count - 1].fetchedBytesPerSecond += rate.fetched
+            }
         }
     }
 }

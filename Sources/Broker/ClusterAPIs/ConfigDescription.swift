@@ -54,10 +54,8 @@ final class ConfigDescription {
     }
 
     func describe(_ resource: DescribedResource) -> DescribeConfigsResponse.DescribeConfigsResult {
-        var result = DescribeConfigsResponse.DescribeConfigsResult()
-        result.resourceType = resource.type
-        result.resourceName = resource.name
-        result.errorMessage = nil
+        var result = DescribeConfigsResponse.DescribeConfigsResult(
+            errorMessage: nil, resourceType: resource.type, resourceName: resource.name)
         do throws(MetadataError) {
             let all = try describe(resource.type, resource.name)
             result.configs = resource.keys.map { keys in all.filter { keys.contains($0.name) } } ?? (resource.type == ConfigResource.Kind.broker.rawValue ? all.filter(Self.isListed) : all)
@@ -129,9 +127,7 @@ final class ConfigDescription {
     }
 
     private var rootLogger: Described {
-        var root = Described()
-        root.name = RootLogger.name
-        root.value = logLevel.rawValue
+        var root = Described(name: RootLogger.name, value: logLevel.rawValue)
         root.configSource = 6  // DYNAMIC_BROKER_LOGGER_CONFIG
         root.configType = ConfigType.string.rawValue
         return root
@@ -148,20 +144,15 @@ final class ConfigDescription {
     private static func described(
         _ config: ResolvedConfig, _ value: String?, _ request: DescribeConfigsRequest
     ) -> Described {
-        var described = Described()
-        described.name = config.name
-        described.value = config.isSensitive ? nil : value
-        described.configSource = config.source.rawValue
-        described.isSensitive = config.isSensitive
-        described.configType = config.type.rawValue
-        described.documentation = request.includeDocumentation ? config.documentation : nil
+        var described = Described(
+            name: config.name, value: config.isSensitive ? nil : value, configSource: config.source.rawValue,
+            isSensitive: config.isSensitive, configType: config.type.rawValue,
+            documentation: request.includeDocumentation ? config.documentation : nil)
         if request.includeSynonyms {
             described.synonyms = config.synonyms.map { candidate in
-                var synonym = DescribeConfigsResponse.DescribeConfigsSynonym()
-                synonym.name = candidate.name
-                synonym.value = config.isSensitive ? nil : candidate.value
-                synonym.source = candidate.source.rawValue
-                return synonym
+                .init(
+                    name: candidate.name, value: config.isSensitive ? nil : candidate.value,
+                    source: candidate.source.rawValue)
             }
         }
         return described

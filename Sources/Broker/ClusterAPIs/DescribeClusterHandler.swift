@@ -8,28 +8,28 @@ import Vocabulary
 
 /// DescribeCluster (60). Source: KIP-700, KIP-919 (endpoint types), KIP-1073 (fenced brokers).
 final class DescribeClusterHandler: APIHandler {
+    typealias Request = DescribeClusterRequest
+
     private let loop: LoopEnvironment
 
     private let features: Features
 
     init(loop: LoopEnvironment, features: Features) { (self.loop, self.features) = (loop, features) }
 
-    static func accesses(of request: DescribeClusterRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         request.includeStatistics ? [Access(.describe, .cluster)] : []
     }
 
-    static func route(_ request: DescribeClusterRequest, with router: Router) -> Route<
-        DescribeClusterRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         guard request.includeStatistics else { return Route(to: .here) }
         return router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .brokerNotAvailable)
     }
 
-    func handle(_ request: DescribeClusterRequest, _ reply: Reply<DescribeClusterResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let isController = loop.broker.config.controllerListeners.contains(reply.context.origin.listener)
         let own: EndpointType = isController ? .controller : .broker
-        var response = DescribeClusterResponse()
-        response.endpointType = reply.version == 0 ? EndpointType.broker.rawValue : own.rawValue
+        var response = Response(
+            endpointType: reply.version == 0 ? EndpointType.broker.rawValue : own.rawValue)
         if let (code, message) = rejection(of: request, by: own, reply.context) {
             (response.errorCode, response.errorMessage) = (code.rawValue, message)
             return reply.send(response)
@@ -45,25 +45,16 @@ final class DescribeClusterHandler: APIHandler {
             response.unresolvedTails = .init(on: loop.broker.disks)
             response.featureProblems = (isController ? [] : features.all).flatMap { $0.problems(on: loop) }
                 .map {
-                    var problem = DescribeClusterResponse.FeatureProblem()
-                    (problem.code, problem.message, problem.remedy) = $0
-                    return problem
+                    .init(code: $0.code, message: $0.message, remedy: $0.remedy)
                 }
             let config = loop.broker.config
             response.ignoredConfigs = config.ignoredConfigs.entries(
                 in: loop.topology.image, of: config.nodeID
-            ).map {
-                var entry = DescribeClusterResponse.IgnoredConfig()
-                (entry.scope, entry.name) = ($0.scope.rawValue, $0.name)
-                return entry
-            }
+            ).map { Response.IgnoredConfig(scope: $0.scope.rawValue, name: $0.name) }
             response.faults = loop.broker.faults(at: loop.now).map { fault in
-                var entry = DescribeClusterResponse.Fault()
-                (entry.nodeId, entry.cause, entry.detail) = (
-                    fault.node.value, fault.cause.rawValue, fault.detail
-                )
-                (entry.isDemoted, entry.isRecovering) = (fault.isDemoted, fault.isRecovering)
-                return entry
+                .init(
+                    nodeId: fault.node.value, cause: fault.cause.rawValue, detail: fault.detail,
+                    isDemoted: fault.isDemoted, isRecovering: fault.isRecovering)
             }
         }
         if request.includeClusterAuthorizedOperations {
@@ -80,7 +71,7 @@ final class DescribeClusterHandler: APIHandler {
     }
 
     private func rejection(
-        of request: DescribeClusterRequest, by own: EndpointType, _ context: RequestContext
+        of request: Request, by own: EndpointType, _ context: RequestContext
     ) -> (ErrorCode, String)? {
         if own == .controller,
             ControllerListener.refuses(context.origin, loop.broker.config, in: loop.topology.image)
@@ -105,27 +96,20 @@ final class DescribeClusterHandler: APIHandler {
         )
     }
 
-    private func describeBrokers(
-        _ request: DescribeClusterRequest, _ context: RequestContext,
-        in response: inout DescribeClusterResponse
-    ) {
+    private func describeBrokers(_ request: Request, _ context: RequestContext, in response: inout Response) {
         let view = loop.view(for: context)
         response.controllerId = view.controllerID.value
         response.brokers = view.nodes(includingFenced: request.includeFencedBrokers).map { node in
-            var broker = DescribeClusterResponse.DescribeClusterBroker()
-            (broker.brokerId, broker.host, broker.port) = (node.id.value, node.host, node.port)
-            (broker.rack, broker.isFenced) = (node.rack, node.isFenced)
-            return broker
+            .init(
+                brokerId: node.id.value, host: node.host, port: node.port, rack: node.rack,
+                isFenced: node.isFenced)
         }
     }
 
-    private func describeVoters(in response: inout DescribeClusterResponse) {
+    private func describeVoters(in response: inout Response) {
         let leader = loop.topology.controller.value
         response.brokers = loop.broker.quorum.voters.map { voter in
-            var node = DescribeClusterResponse.DescribeClusterBroker()
-            (node.brokerId, node.host, node.port) = (voter.id?.value ?? -1, voter.host, Int32(voter.port))
-            node.rack = nil
-            return node
+            .init(brokerId: voter.id?.value ?? -1, host: voter.host, port: Int32(voter.port), rack: nil)
         }
         response.controllerId = response.brokers.contains { $0.brokerId == leader } ? leader : -1
     }

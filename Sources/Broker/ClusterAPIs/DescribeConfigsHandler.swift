@@ -21,21 +21,17 @@ struct DescribeConfigsHandler: APIHandler {
     }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = DescribeConfigsResponse()
-        response.results = request.resources.map { resource in
-            var result = DescribeConfigsResponse.DescribeConfigsResult()
-            (result.resourceType, result.resourceName) = (resource.resourceType, resource.resourceName)
-            (result.errorCode, result.errorMessage) = (error.rawValue, nil)
-            return result
-        }
-        return response
+        DescribeConfigsResponse(
+            results: request.resources.map { resource in
+                .init(
+                    errorCode: error.rawValue, errorMessage: nil, resourceType: resource.resourceType,
+                    resourceName: resource.resourceName)
+            })
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
         let description = ConfigDescription(
             loop.view(for: reply.context), logLevel: loop.broker.rootLogger.level, request)
-        var response = DescribeConfigsResponse()
-        response.results = DescribedResource.all(in: request).map { description.describe($0) }
-        reply.send(response)
+        reply.send(Response(results: DescribedResource.all(in: request).map { description.describe($0) }))
     }
 }

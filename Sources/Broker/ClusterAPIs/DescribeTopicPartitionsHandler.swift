@@ -23,9 +23,7 @@ final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         // The response has no top-level error.
-        var response = DescribeTopicPartitionsResponse()
-        response.topics = request.topics.map { failure(of: $0.name, error) }
-        return response
+        return DescribeTopicPartitionsResponse(topics: request.topics.map { failure(of: $0.name, error) })
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
@@ -36,12 +34,7 @@ final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
         var first: Int32 = 0
         if let cursor = request.cursor {
             if cursor.partitionIndex < 0 { return reply.fail(.invalidRequest) }
-            var (low, high) = (0, names.count)
-            while low < high {
-                let middle = (low + high) / 2
-                if names[middle].exact < cursor.topicName.exact { low = middle + 1 } else { high = middle }
-            }
-            names = names[low...]
+            names = names[names.partitionPoint { $0.exact >= cursor.topicName.exact }...]
             if names.first?.exact == cursor.topicName.exact { first = cursor.partitionIndex }
         }
         var response = DescribeTopicPartitionsResponse()
@@ -72,8 +65,7 @@ final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
             }
             budget -= Int(end - start)
             if end < topic.partitionCount {
-                var next = DescribeTopicPartitionsResponse.Cursor()
-                (next.topicName, next.partitionIndex) = (name, end)
+                let next = DescribeTopicPartitionsResponse.Cursor(topicName: name, partitionIndex: end)
                 response.nextCursor = next
                 break
             }
@@ -91,18 +83,16 @@ final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
     private static func describe(_ state: TopicState, _ indexes: Range<Int32>, in view: ClusterView)
         -> TopicResult
     {
-        var topic = TopicResult()
-        (topic.name, topic.topicId, topic.isInternal) = (state.name, state.id, state.isInternal)
+        var topic = TopicResult(name: state.name, topicId: state.id, isInternal: state.isInternal)
         topic.partitions = indexes.map { index in
             guard let partition = view.image.partition(state.id, index) else {
                 invariantFailed("\(state.name)-\(index) of \(state.partitionCount) is missing")
             }
             let (error, leader) = view.leader(of: partition)
-            var result = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponsePartition()
-            (result.partitionIndex, result.errorCode) = (index, error.rawValue)
-            (result.leaderId, result.leaderEpoch) = (leader.value, partition.leaderEpoch.value)
-            result.replicaNodes = partition.replicas.map(\.value)
-            result.isrNodes = view.isr(of: partition)
+            var result = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponsePartition(
+                errorCode: error.rawValue, partitionIndex: index, leaderId: leader.value,
+                leaderEpoch: partition.leaderEpoch.value, replicaNodes: partition.replicas.map(\.value),
+                isrNodes: view.isr(of: partition))
             let (isReported, last) = (view.image.reportsEligibleLeaders, partition.lastKnownLeader)
             result.eligibleLeaderReplicas = isReported ? partition.eligibleLeaders.map(\.value) : []
             result.lastKnownElr = isReported && last != .none ? [last.value] : []
@@ -113,9 +103,8 @@ final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
     }
 
     private static func failure(of name: String, _ error: ErrorCode) -> TopicResult {
-        var topic = TopicResult()
-        (topic.name, topic.errorCode) = (name, error.rawValue)
-        topic.isInternal = error != .topicAuthorizationFailed && TopicName.isInternal(name)
-        return topic
+        TopicResult(
+            errorCode: error.rawValue, name: name,
+            isInternal: error != .topicAuthorizationFailed && TopicName.isInternal(name))
     }
 }

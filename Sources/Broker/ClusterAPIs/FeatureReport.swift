@@ -32,15 +32,11 @@ struct FeatureReport {
     func add(to response: inout ApiVersionsResponse, version: Int16) {
         // Version 3 cannot express a range that starts at 0 (KAFKA-17492).
         response.supportedFeatures = supported.filter { version >= 4 || $0.min > 0 }.map { range in
-            var feature = ApiVersionsResponse.SupportedFeatureKey()
-            (feature.name, feature.minVersion, feature.maxVersion) = (range.name, range.min, range.max)
-            return feature
+            .init(name: range.name, minVersion: range.min, maxVersion: range.max)
         }
         response.finalizedFeaturesEpoch = epoch
         response.finalizedFeatures = finalized.map { name, level in
-            var feature = ApiVersionsResponse.FinalizedFeatureKey()
-            (feature.name, feature.minVersionLevel, feature.maxVersionLevel) = (name, level, level)
-            return feature
+            .init(name: name, maxVersionLevel: level, minVersionLevel: level)
         }
     }
 }

@@ -54,9 +54,7 @@ final class FindCoordinatorHandler: APIHandler {
                     LoopCallback(on: loop.id) { [unowned self] _ in respond(to: request, kind, reply) })))
     }
 
-    private func respond(
-        to request: FindCoordinatorRequest, _ kind: CoordinatorKind, _ reply: Reply<FindCoordinatorResponse>
-    ) {
+    private func respond(to request: Request, _ kind: CoordinatorKind, _ reply: Reply<Response>) {
         let view = loop.view(for: reply.context)
         let redirects = loop.redirects(reply.context.origin)
         defer { if redirects { _ = reply.closeConnection() } }
@@ -78,12 +76,12 @@ final class FindCoordinatorHandler: APIHandler {
     }
 
     private static func response(
-        to request: FindCoordinatorRequest, version: Int16,
-        find: (String, inout FindCoordinatorResponse.Coordinator) -> Void
-    ) -> FindCoordinatorResponse {
-        var response = FindCoordinatorResponse()
+        to request: Request, version: Int16,
+        find: (String, inout Response.Coordinator) -> Void
+    ) -> Response {
+        var response = Response()
         response.coordinators = (version >= 4 ? request.coordinatorKeys : [request.key]).map { key in
-            var result = FindCoordinatorResponse.Coordinator()
+            var result = Response.Coordinator()
             (result.key, result.nodeId, result.port, result.errorMessage) = (key, -1, -1, nil)
             find(key, &result)
             return result

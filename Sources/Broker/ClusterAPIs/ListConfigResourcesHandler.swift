@@ -35,9 +35,7 @@ struct ListConfigResourcesHandler: AnyBrokerHandler {
                     || permissions.allows(Access(.describeConfigs, configResource: kind.rawValue, name: name))
             }
             response.configResources += visible.map { name in
-                var resource = ListConfigResourcesResponse.ConfigResource()
-                (resource.resourceName, resource.resourceType) = (name, kind.rawValue)
-                return resource
+                ListConfigResourcesResponse.ConfigResource(resourceName: name, resourceType: kind.rawValue)
             }
         }
         reply.send(response)

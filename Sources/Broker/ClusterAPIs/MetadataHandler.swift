@@ -29,10 +29,9 @@ final class MetadataHandler: AnyBrokerHandler {
     static func errorResponse(to request: MetadataRequest, _ error: ErrorCode, version: Int16)
         -> MetadataResponse
     {
-        var response = MetadataResponse()
-        response.errorCode = error.rawValue
-        response.topics = (request.topics ?? []).map { failure(of: $0.name, $0.topicId, error) }
-        return response
+        MetadataResponse(
+            topics: (request.topics ?? []).map { failure(of: $0.name, $0.topicId, error) },
+            errorCode: error.rawValue)
     }
 
     func handle(_ request: MetadataRequest, _ reply: Reply<MetadataResponse>) {
@@ -139,11 +138,7 @@ final class MetadataHandler: AnyBrokerHandler {
         var response =
             isValid ? MetadataResponse() : Self.errorResponse(to: request, .invalidRequest, version: version)
         response.brokers = view.nodes(includingFenced: false).map { node in
-            var broker = MetadataResponse.MetadataResponseBroker()
-            (broker.nodeId, broker.host, broker.port, broker.rack) = (
-                node.id.value, node.host, node.port, node.rack
-            )
-            return broker
+            .init(nodeId: node.id.value, host: node.host, port: node.port, rack: node.rack)
         }
         (response.clusterId, response.controllerId) = (view.clusterID, view.controllerID.value)
         let permissions = loop.permissions(for: context)
@@ -187,17 +182,14 @@ final class MetadataHandler: AnyBrokerHandler {
     private static func describe(_ state: TopicState, in view: ClusterView)
         -> MetadataResponse.MetadataResponseTopic
     {
-        var topic = MetadataResponse.MetadataResponseTopic()
-        (topic.name, topic.topicId, topic.isInternal) = (state.name, state.id, state.isInternal)
+        var topic = MetadataResponse.MetadataResponseTopic(
+            name: state.name, topicId: state.id, isInternal: state.isInternal)
         topic.partitions = view.image.partitions.states(of: state.id).enumerated().map { index, partition in
             let (error, leader) = view.leader(of: partition)
-            var result = MetadataResponse.MetadataResponsePartition()
-            (result.partitionIndex, result.errorCode) = (Int32(index), error.rawValue)
-            (result.leaderId, result.leaderEpoch) = (leader.value, partition.leaderEpoch.value)
-            result.replicaNodes = partition.replicas.map(\.value)
-            result.isrNodes = view.isr(of: partition)
-            result.offlineReplicas = view.offlineReplicas(of: partition)
-            return result
+            return MetadataResponse.MetadataResponsePartition(
+                errorCode: error.rawValue, partitionIndex: Int32(index), leaderId: leader.value,
+                leaderEpoch: partition.leaderEpoch.value, replicaNodes: partition.replicas.map(\.value),
+                isrNodes: view.isr(of: partition), offlineReplicas: view.offlineReplicas(of: partition))
         }
         return topic
     }
@@ -205,10 +197,9 @@ final class MetadataHandler: AnyBrokerHandler {
     private static func failure(of name: String?, _ id: TopicID, _ error: ErrorCode)
         -> MetadataResponse.MetadataResponseTopic
     {
-        var topic = MetadataResponse.MetadataResponseTopic()
-        (topic.name, topic.topicId, topic.errorCode) = (name, id, error.rawValue)
-        topic.isInternal = error != .topicAuthorizationFailed && name.map(TopicName.isInternal) ?? false
-        return topic
+        .init(
+            errorCode: error.rawValue, name: name, topicId: id,
+            isInternal: error != .topicAuthorizationFailed && name.map(TopicName.isInternal) ?? false)
     }
 }
 

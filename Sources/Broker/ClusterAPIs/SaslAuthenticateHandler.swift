@@ -12,10 +12,9 @@ struct SaslAuthenticateHandler: AnyBrokerHandler {
     static func errorResponse(to request: SaslAuthenticateRequest, _ error: ErrorCode, version: Int16)
         -> SaslAuthenticateResponse
     {
-        var response = SaslAuthenticateResponse()
-        response.errorCode = error.rawValue
-        response.errorMessage = error == .illegalSaslState ? "No SASL exchange is in progress." : nil
-        return response
+        SaslAuthenticateResponse(
+            errorCode: error.rawValue,
+            errorMessage: error == .illegalSaslState ? "No SASL exchange is in progress." : nil)
     }
 
     func handle(_ request: SaslAuthenticateRequest, _ reply: Reply<SaslAuthenticateResponse>) {

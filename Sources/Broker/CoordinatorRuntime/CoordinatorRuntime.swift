@@ -166,6 +166,7 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine>: LoopService
         delegate.didFlush(shard)
         if let deadline = shard.machine.nextDeadline {
             nextDeadline = min(nextDeadline ?? deadline, deadline)
+            loop.wakeServices(by: deadline)
         }
     }
 
@@ -188,7 +189,10 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine>: LoopService
     // MARK: - Events
 
     /// A partition's role changes after the topology does, so the control loop reports it separately.
-    package func leadershipChanged() { topologyVersion = nil }
+    package func leadershipChanged() {
+        topologyVersion = nil
+        loop.wakeServices(by: loop.now)
+    }
 
     package var nextWake: Instant? { Instant.earliest(nextDeadline, nextMetrics) }
 
@@ -211,6 +215,7 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine>: LoopService
     }
 
     private func activate(_ shard: Shard) {
+        loop.wakeServices(by: loop.now)
         delegate.configure([shard.machine])
         prepare(shard).machine.wake()
         flush(shard)

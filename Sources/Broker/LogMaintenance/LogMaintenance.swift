@@ -14,6 +14,8 @@ package final class LogMaintenance {
     private let isr: ISRProposer
     private let savedTails: SavedTailMonitor
     private let savedReplicas: SavedReplicaMonitor
+    /// By log directory.
+    private let schedulers: [IOScheduler]
     private let roundEnded: () -> Void
 
     package init(
@@ -26,6 +28,7 @@ package final class LogMaintenance {
         self.isr = isr
         savedTails = SavedTailMonitor(loop: loop, provisioner: provisioner)
         savedReplicas = SavedReplicaMonitor(loop: loop)
+        schedulers = loop.directories.indices.map { IOScheduler(directory: $0, loop: loop, disks: disks) }
         self.roundEnded = roundEnded
     }
 
@@ -39,7 +42,10 @@ package final class LogMaintenance {
 
     package func tick() {
         let (directories, schedule) = (loop.directories, loop.schedule)
-        for order in schedule.tick(directories.map { $0.disk.changes.take() }, now: loop.turn.now) {
+        let changes = directories.map { $0.disk.changes.take() }
+        for (scheduler, changed) in zip(schedulers, changes) { scheduler.tick(changed: changed) }
+        for var order in schedule.tick(changes, now: loop.turn.now) {
+            schedulers[order.directory].takeCheckpoints(from: &order)
             let round = MaintenanceRound(
                 order, directories[order.directory].checkpoints, lagMaxMs: schedule.lagMaxMs,
                 fenced: loop.image.brokersByID.filter(\.isFenced).map(\.id),

@@ -70,6 +70,27 @@ package struct LeaderReplica: Sendable {
         case proposeISR([InSyncReplica])
     }
 
+    /// A step has at most one effect of each kind, so this needs no array.
+    package struct Effects: Equatable, ExpressibleByArrayLiteral {
+        private(set) var highWatermark: Offset?
+        private(set) var proposal: [InSyncReplica]?
+
+        package init(arrayLiteral effects: Effect...) {
+            for effect in effects {
+                switch effect {
+                case .advanceHighWatermark(let offset): highWatermark = offset
+                case .proposeISR(let members): proposal = members
+                }
+            }
+        }
+
+        fileprivate init(highWatermark: Offset?, proposal: [InSyncReplica]? = nil) { (self.highWatermark, self.proposal) = (highWatermark, proposal) }
+
+        fileprivate static func + (a: Effects, b: Effects) -> Effects {
+            Effects(highWatermark: b.highWatermark ?? a.highWatermark, proposal: b.proposal ?? a.proposal)
+        }
+    }
+
     /// `joining` is proposed, not yet answered. It holds the high watermark back all the same: the controller may already have
     /// agreed, and may elect it. So does one that is proposed to leave, until that is committed. Source: KIP-497.
     private enum Standing { case out, joining, inSync }
@@ -135,7 +156,7 @@ package struct LeaderReplica: Sendable {
         termStart = endOffset
     }
 
-    package mutating func step(_ event: Event) -> [Effect] {
+    package mutating func step(_ event: Event) -> Effects {
         switch event {
         case .appended(let end):
             invariant(end >= endOffset, "log end offset decreased: \(endOffset) -> \(end)")
@@ -194,7 +215,7 @@ package struct LeaderReplica: Sendable {
         for i in followers.indices { followers[i].standing = isr.contains(followers[i].id) ? .inSync : .out }
     }
 
-    private mutating func reported(by id: BrokerID, _ report: FollowerReport, at now: Instant) -> [Effect] {
+    private mutating func reported(by id: BrokerID, _ report: FollowerReport, at now: Instant) -> Effects {
         guard let i = followers.firstIndex(where: { $0.id == id }) else { return [] }  // Moved away.
         if report.end != followers[i].report.end || followers[i].progressedAt == nil { followers[i].progressedAt = now }
         let before = position(of: followers[i])
@@ -208,7 +229,7 @@ package struct LeaderReplica: Sendable {
         } else {
             followers[i].pace.reset()
         }
-        guard joins(followers[i]), mayPropose(at: now) else { return advanceHighWatermark() }
+        guard followers[i].standing != .inSync, joins(followers[i]), mayPropose(at: now) else { return advanceHighWatermark() }
         followers[i].standing = .joining
         return advanceHighWatermark() + propose(followers.filter { $0.standing != .out })
     }
@@ -265,7 +286,7 @@ package struct LeaderReplica: Sendable {
         return late
     }
 
-    private mutating func proposeChanges(removing late: [BrokerID], at now: Instant) -> [Effect] {
+    private mutating func proposeChanges(removing late: [BrokerID], at now: Instant) -> Effects {
         // An ineligible follower would otherwise be part of every proposal, and the ISR could never shrink.
         if wasExpansionRefused, !isProposing, !late.isEmpty {
             return propose(followers.filter { $0.standing == .inSync && !late.contains($0.id) })
@@ -279,7 +300,7 @@ package struct LeaderReplica: Sendable {
 
     private func mayPropose(at now: Instant) -> Bool { !isProposing && now >= proposesFrom }
 
-    private mutating func propose(_ members: [Follower]) -> [Effect] {
+    private mutating func propose(_ members: [Follower]) -> Effects {
         isProposing = true
         return [.proposeISR(members.map { InSyncReplica(broker: $0.id, epoch: $0.report.brokerEpoch) })]
     }
@@ -328,6 +349,9 @@ package struct LeaderReplica: Sendable {
     /// It should be in sync, and the controller has not agreed yet: it is to be asked again.
     package func isJoining(_ id: BrokerID) -> Bool { followers.contains { $0.id == id && joins($0) } }
 
+    /// The high watermark does not pass that follower.
+    package func waits(for id: BrokerID) -> Bool { followers.contains { $0.id == id && ($0.standing != .out || $0.pace.isAwaited) } }
+
     /// A follower has not told yet how far what earlier leaders committed reaches: the high watermark may be behind what clients saw (KIP-207).
     package var isBehindItsPast: Bool { highWatermark < termStart && count > 1 }
 
@@ -339,6 +363,15 @@ package struct LeaderReplica: Sendable {
     }
 
     package func isFollower(_ id: BrokerID) -> Bool { followers.contains { $0.id == id } }
+
+    func isInSync(_ id: BrokerID) -> Bool { followers.contains { $0.id == id && $0.standing == .inSync } }
+
+    func hasNewerReport(than report: FollowerReport, of id: BrokerID) -> Bool {
+        followers.contains {
+            $0.id == id
+                && ($0.report.brokerEpoch, $0.report.end, $0.report.durable, $0.report.start) > (report.brokerEpoch, report.end, report.durable, report.start)
+        }
+    }
 
     // MARK: - Compaction
 
@@ -357,14 +390,14 @@ package struct LeaderReplica: Sendable {
     // MARK: - The high watermark
 
     /// While too few are in sync it stands still: what they alone have could be lost with them (KIP-966).
-    private mutating func advanceHighWatermark() -> [Effect] {
-        guard inSyncCount >= requiredInSync(inSyncMin) else { return [] }
+    private mutating func advanceHighWatermark() -> Effects {
+        guard inSyncCount >= requiredInSync(inSyncMin) else { return Effects(highWatermark: nil) }
         var lowest = writeCaching ? endOffset : durableOffset
         let counts = { (standing: Standing) in standing == .inSync || standing == .joining && !Canary.passesJoining.isChosen }
         for follower in followers where counts(follower.standing) || follower.pace.isAwaited { lowest = min(lowest, position(of: follower)) }
-        guard lowest > highWatermark else { return [] }
+        guard lowest > highWatermark else { return Effects(highWatermark: nil) }
         invariant(lowest <= endOffset, "high watermark \(lowest) above the log end \(endOffset)")
         (highWatermark, waitingSince, areCommitsStalled) = (lowest, nil, false)
-        return [.advanceHighWatermark(to: lowest)]
+        return Effects(highWatermark: lowest)
     }
 }

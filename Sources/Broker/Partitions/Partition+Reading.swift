@@ -1,11 +1,9 @@
 package import CommitLog
 package import Metadata
 import Ports
-import Synchronization
 package import Vocabulary
 
-/// What readers do: they take the small lock for a look at the standing, and the log's reader for the rest. A writer that waits for
-/// the disk holds neither.
+/// Readers take only the state's lock and the log reader's. A writer that waits for the disk holds neither.
 extension Partition {
     package enum Isolation: Sendable { case readUncommitted, readCommitted, logEnd }
 
@@ -16,7 +14,7 @@ extension Partition {
         /// What readers of committed records are to skip.
         package var aborted: [AbortedTransaction] = []
         /// Only the files can tell what may be read: to be run, and its slice put in place.
-        package var lookUp: LogLookUp?
+        @Indirect package var lookUp: LogLookUp?
         package var highWatermark: Offset = -1
         package var lastStableOffset: Offset = -1
         package var startOffset: Offset = -1
@@ -60,8 +58,18 @@ extension Partition {
         currentEpoch: LeaderEpoch, lastFetchedEpoch: LeaderEpoch = .unknown, followerWillDo: Bool = false,
         requiresISR: Bool = false
     ) -> Read {
-        var hasRemoteLog = false
-        var read = readLocal(offset, maxBytes, minOneBatch, isolation, currentEpoch, lastFetchedEpoch, followerWillDo, requiresISR, &hasRemoteLog)
+        var read = Read()
+        let (error, reader, leaderEpoch, hasRemoteLog) = withReader { state, reader in
+            read.highWatermark = state.highWatermark
+            let allowsFollower = followerWillDo && (state.membership.isInSync || !requiresISR)
+            return (state.error(id, epoch: currentEpoch, allowsFollower: allowsFollower), reader, state.leaderEpoch, state.tier.isUsed)
+        }
+        if let error {
+            read = Read(error: error.code, message: error.message)
+        } else {
+            guard let reader else { invariantFailed("the leader replica of \(id) has no log") }
+            readLocal(into: &read, reader, leaderEpoch, offset, maxBytes, minOneBatch, isolation, lastFetchedEpoch)
+        }
         // Followers replicate the local log only.
         if hasRemoteLog || read.error == .offsetOutOfRange, isolation != .logEnd { includeRemoteLog(in: &read, from: offset, currentEpoch) }
         return read
@@ -84,25 +92,17 @@ extension Partition {
 
     /// The remote log, while this broker is elected and still downloads it.
     package func logBeingRestored(currentEpoch: LeaderEpoch) -> RemoteLogState? {
-        standing.withLock {
-            $0.tier.isRestoring && $0.reader != nil && !$0.isSuspended && (currentEpoch == .unknown || currentEpoch == $0.leaderEpoch) ? $0.tier.log : nil
+        withState {
+            $0.tier.isRestoring && !$0.isOffline && !$0.isSuspended && (currentEpoch == .unknown || currentEpoch == $0.leaderEpoch) ? $0.tier.log : nil
         }
     }
 
     @inline(__always)
     private func readLocal(
-        _ offset: Offset, _ maxBytes: Int, _ minOneBatch: Bool, _ isolation: Isolation, _ currentEpoch: LeaderEpoch,
-        _ lastFetchedEpoch: LeaderEpoch, _ followerWillDo: Bool, _ requiresISR: Bool, _ hasRemoteLog: inout Bool
-    ) -> Read {
-        let (refusal, reader, highWatermark, leaderEpoch) = standing.withLock {
-            hasRemoteLog = $0.tier.isUsed
-            let acceptsFollower = followerWillDo && ($0.isInSync || !requiresISR)
-            return ($0.refusal(id, epoch: currentEpoch, followerWillDo: acceptsFollower), $0.reader, $0.highWatermark, $0.leaderEpoch)
-        }
-        if let refusal { return Read(error: refusal.code, message: refusal.message) }
-        guard let reader else { invariantFailed("the leader replica of \(id) has no log") }
-        var read = Read()
-        read.highWatermark = highWatermark
+        into read: inout Read, _ reader: LogReader, _ leaderEpoch: LeaderEpoch, _ offset: Offset, _ maxBytes: Int, _ minOneBatch: Bool,
+        _ isolation: Isolation, _ lastFetchedEpoch: LeaderEpoch
+    ) {
+        let highWatermark = read.highWatermark
         read.lastStableOffset = reader.lastStableOffset(highWatermark: highWatermark)
         read.startOffset = reader.startOffset
         let end = reader.endOffset
@@ -110,12 +110,12 @@ extension Partition {
         case .same: break
         case .diverging(let epoch, let end):
             read.diverging = (epoch, end)
-            return read
+            return
         case .none:
             read.error = .offsetOutOfRange
             // Retention may just have moved it. An older one would tell a follower to truncate committed records.
             read.startOffset = reader.startOffset
-            return read
+            return
         }
         let bound = switch isolation {
         case .logEnd: end
@@ -123,7 +123,8 @@ extension Partition {
         case .readCommitted: read.lastStableOffset
         }
         read.bound = bound
-        guard offset < bound, maxBytes > 0 || minOneBatch else { return isolation == .logEnd ? forFollower(read, reader, leaderEpoch) : read }
+        defer { if isolation == .logEnd { addRemovalNotice(to: &read, reader, leaderEpoch) } }
+        guard offset < bound, maxBytes > 0 || minOneBatch else { return }
         do throws(LogError) {
             switch try reader.locate(
                 from: offset, maxBytes: maxBytes, bound: bound, minOneBatch: minOneBatch, tellsAborted: isolation == .readCommitted,
@@ -136,16 +137,17 @@ extension Partition {
         } catch {
             read.found(.failure(error))
         }
-        return isolation == .logEnd ? forFollower(read, reader, leaderEpoch) : read
     }
 
-    /// A follower takes what it is given: it must be of the history that was compared with its own.
-    private func forFollower(_ read: consuming Read, _ reader: LogReader, _ epoch: LeaderEpoch) -> Read {
-        guard let notice = removalNotice(in: epoch, of: reader) else {
-            return Read(error: .notLeaderOrFollower, message: "the leader of \(id) has changed")
+    /// Runs after locating the records, so that the mark is not older than they are. Fails the read in a new leader epoch, because
+    /// the follower's log was compared with the previous one.
+    private func addRemovalNotice(to read: inout Read, _ reader: LogReader, _ epoch: LeaderEpoch) {
+        let mark = reader.removalMark
+        if let replicated = withState({ $0.leaderEpoch == epoch ? $0.announceReplicatedOffset(removed: mark.offset) : nil }) {
+            read.removals = RemovalNotice(mark: mark, replicated: replicated)
+        } else {
+            read = Read(error: .notLeaderOrFollower, message: "the leader of \(id) has changed")
         }
-        read.removals = notice
-        return read
     }
 
     enum Agreement {
@@ -179,16 +181,16 @@ extension Partition {
     }
 
     package func bounds(currentEpoch: LeaderEpoch, followerWillDo: Bool = false) throws(Failure) -> Bounds {
-        let outcome: Result<Bounds, Failure> = standing.withLock { standing in
-            if let refusal = standing.refusal(id, epoch: currentEpoch, followerWillDo: followerWillDo) {
+        let outcome: Result<Bounds, Failure> = withReader { state, reader in
+            if let refusal = state.error(id, epoch: currentEpoch, allowsFollower: followerWillDo) {
                 // A follower reports a wrong epoch first, which tells the client whose metadata is stale (KIP-320).
-                return .failure(standing.refusal(id, epoch: currentEpoch, followerWillDo: true) ?? refusal)
+                return .failure(state.error(id, epoch: currentEpoch, allowsFollower: true) ?? refusal)
             }
-            guard let reader = standing.reader else { invariantFailed("the leader replica of \(id) has no log") }
+            guard let reader else { invariantFailed("the leader replica of \(id) has no log") }
             return .success(
                 Bounds(
-                    startOffset: standing.tier.logStart(local: reader.startOffset), highWatermark: standing.highWatermark,
-                    leaderEpoch: standing.leaderEpoch, reader: reader, isBehindItsPast: standing.isBehindItsPast))
+                    startOffset: state.tier.logStart(local: reader.startOffset), highWatermark: state.highWatermark,
+                    leaderEpoch: state.leaderEpoch, reader: reader, isBehindItsPast: state.leader?.isBehindItsPast ?? false))
         }
         return try outcome.get()
     }

@@ -4,195 +4,237 @@ package import Ports
 import Synchronization
 package import Vocabulary
 
-/// One partition that this broker holds a replica of: its log, and the part that the controller gave this broker (`Role`).
+/// This broker's replica of one partition: a `ReplicaState` and a `ReplicaLog`, each behind a lock. Any loop may call
+/// it, and must wake the loops in a returned `LoopMask`.
 ///
-/// Any loop may call any method; what is to be done outside comes back as a value: which loops to wake, what to sync. Two locks. The
-/// *log's* is held while files are written, which can take as long as the disk likes. The *standing's* is held for nanoseconds: readers
-/// need no other, so a write that stalls stalls none of them. The log's may be held while the standing's is taken, never the other way
-/// round, and never those of two partitions. The control loop never waits for the log's lock, except at shutdown.
+/// The log's lock is held during file I/O. Readers need only the state's, so a stalled write does not block them.
+/// Take the log's lock first, and never hold the locks of two partitions.
 package final class Partition: Sendable {
-    package let id: TopicPartition
-    package let topicID: TopicID
-    package let disk: BrokerDisk
-    let files: Mutex<Files>
-    let standing: Mutex<Standing>
-    /// It stands in its disk's `changes` already.
-    let isListed = Atomic(false)
-    /// And in its `unsettled`.
-    let isUnsettled = Atomic(false)
-    /// The data loop that was last told to fetch it, or -1.
-    let fetcherIndex = Atomic<Int8>(-1)
-    let topicTraffic = AtomicLazyReference<TrafficCounters>()
-    let lazyShardStatus: AtomicLazyReference<ShardStatus> = AtomicLazyReference()
-
-    /// A replica that has no part yet: `become` gives it one.
-    ///
-    /// - Parameter highWatermark: as far as this replica had heard; nothing here makes more of it than that.
-    package init(
-        id: TopicPartition, topicID: TopicID, disk: BrokerDisk, log: sending Log, highWatermark: Offset = 0,
-        writeCaching: Bool, inSyncMin: Int = 1
-    ) {
-        self.id = id
-        self.topicID = topicID
-        self.disk = disk
-        let (reader, isTiered) = (log.reader, log.config.isTiered)
-        let known = min(max(highWatermark, log.startOffset), log.endOffset)
-        // What recovery kept is checked, but the disk may not hold it yet.
-        let durable = min(max(log.syncedOffset, log.startOffset), log.endOffset)
-        files = Mutex(Files(log: log, writeCaching: writeCaching))
-        standing = Mutex(
-            Standing(
-                role: .follower(of: .none), reader: reader, highWatermark: known, durable: durable, writeCaching: writeCaching,
-                inSyncMin: inSyncMin))
-        standing.withLock { $0.tier.isConfigured = isTiered }
-    }
-
-    /// The same for a log that stays closed until it is used.
-    package init(id: TopicPartition, topicID: TopicID, disk: BrokerDisk, closed: ClosedLog, highWatermark: Offset, config: TopicConfig) {
-        (self.id, self.topicID, self.disk) = (id, topicID, disk)
-        files = Mutex(Files(log: nil, closed: closed, writeCaching: config.writeCaching))
-        standing = Mutex(
-            Standing(
-                role: .follower(of: .none), reader: closed.makeReader(), highWatermark: max(highWatermark, closed.summary.startOffset),
-                durable: closed.summary.endOffset, writeCaching: config.writeCaching, inSyncMin: config.minInSyncReplicas))
-        standing.withLock { $0.tier.isConfigured = config.log.isTiered }
-        closed.owner = self
-    }
-
-    /// A replica whose log cannot be used; `reason` is told to whoever asks.
-    package init(offline id: TopicPartition, topicID: TopicID, disk: BrokerDisk, reason: String) {
-        self.id = id
-        self.topicID = topicID
-        self.disk = disk
-        files = Mutex(Files(log: nil, writeCaching: false))
-        standing = Mutex(Standing(role: .offline(reason), reader: nil, highWatermark: 0, writeCaching: false))
-    }
-
-    init(id: TopicPartition, topicID: TopicID, disk: BrokerDisk, log: sending Log, standing: Standing, writeCaching: Bool) {
-        self.id = id
-        self.topicID = topicID
-        self.disk = disk
-        files = Mutex(Files(log: log, writeCaching: writeCaching))
-        self.standing = Mutex(standing)
-    }
-
-    package struct Failure: Error, Sendable {
+    /// A class, so that the results which may hold one stay small.
+    package final class Failure: Error, Sendable, CustomStringConvertible {
         package let code: ErrorCode
         package let message: String
-        /// Set when the machine failed: its policy is the control loop's.
-        package var diskError: DiskError?
+        /// To be reported to the control loop.
+        package let diskError: DiskError?
+
+        package var description: String { message }
 
         package init(code: ErrorCode, message: String, diskError: DiskError? = nil) {
             (self.code, self.message, self.diskError) = (code, message, diskError)
         }
+
+        static func notLeader(_ text: String) -> Failure {
+            Failure(code: .notLeaderOrFollower, message: text)
+        }
     }
 
-    // MARK: - Its part
+    package let id: TopicPartition
+    package let topicID: TopicID
+    package let disk: BrokerDisk
+    private let files: Mutex<ReplicaLog>
+    /// The reader is nil exactly when the replica is offline.
+    private let shared: Mutex<(state: ReplicaState, reader: LogReader?)>
+    private let isChanged: Atomic<Bool> = Atomic(false)
+    private let isUnsettled: Atomic<Bool> = Atomic(false)
+    private let fetcherIndex: Atomic<Int8> = Atomic(0)
+    private let topicTraffic: LazyReference<TrafficCounters> = LazyReference()
+    private let shard: LazyReference<ShardStatus> = LazyReference()
 
-    /// Takes the part that the controller committed for this broker. The only place where a part changes, but for `takeOffline`.
-    ///
-    /// - Returns: the loops to wake: who waits here may have to look elsewhere now. Nil: someone is writing to the log, and on a disk that hangs that may
-    ///   take for ever; nothing has changed, and it is to be tried again.
-    package func become(_ state: PartitionState, on broker: BrokerID, mayLead: Bool = true) -> UInt64? {
-        let wake: UInt64?? = files.withLockIfAvailable { files in
+    private init(
+        _ id: TopicPartition, _ topicID: TopicID, _ disk: BrokerDisk, _ state: ReplicaState,
+        _ reader: LogReader?, _ log: sending ReplicaLog
+    ) {
+        (self.id, self.topicID, self.disk) = (id, topicID, disk)
+        files = Mutex(log)
+        shared = Mutex((state, reader))
+    }
+
+    /// The replica has no leader until `become`.
+    package convenience init(
+        id: TopicPartition, topicID: TopicID, disk: BrokerDisk, log: sending Log, highWatermark: Offset = 0,
+        writeCaching: Bool, inSyncMin: Int = 1
+    ) {
+        // Recovery has verified the whole log, but the disk may not hold all of it yet.
+        let state = ReplicaState(
+            highWatermark: min(max(highWatermark, log.startOffset), log.endOffset),
+            durable: min(max(log.syncedOffset, log.startOffset), log.endOffset), writeCaching: writeCaching,
+            inSyncMin: inSyncMin, isTiered: log.config.isTiered)
+        self.init(id, topicID, disk, state, log.reader, ReplicaLog(log, writeCaching: writeCaching))
+    }
+
+    /// For a log that stays closed until it is used.
+    package convenience init(
+        id: TopicPartition, topicID: TopicID, disk: BrokerDisk, closed: ClosedLog, highWatermark: Offset,
+        config: TopicConfig
+    ) {
+        let state = ReplicaState(
+            highWatermark: max(highWatermark, closed.summary.startOffset), durable: closed.summary.endOffset,
+            writeCaching: config.writeCaching, inSyncMin: config.minInSyncReplicas,
+            isTiered: config.log.isTiered)
+        let log = ReplicaLog(nil, closed: closed, writeCaching: config.writeCaching)
+        self.init(id, topicID, disk, state, closed.makeReader(), log)
+        closed.owner = self
+    }
+
+    package convenience init(offline id: TopicPartition, topicID: TopicID, disk: BrokerDisk, reason: String) {
+        var state = ReplicaState(highWatermark: 0, durable: 0, writeCaching: false, inSyncMin: 1)
+        _ = state.takeOffline(reason, .kafkaStorageError)
+        self.init(id, topicID, disk, state, nil, ReplicaLog(nil, writeCaching: false))
+    }
+
+    // MARK: - Locks
+
+    @inline(__always)
+    func withState<Value: Sendable>(_ body: (inout ReplicaState) -> Value) -> Value {
+        shared.withLock { body(&$0.state) }
+    }
+
+    @inline(__always)
+    func withReader<Value: Sendable>(_ body: (inout ReplicaState, LogReader?) -> Value) -> Value {
+        shared.withLock { body(&$0.state, $0.reader) }
+    }
+
+    /// Waits for the lock, whose holder may be waiting for the disk.
+    @inline(__always)
+    func withFiles<Value: Sendable, E>(_ body: (inout ReplicaLog) throws(E) -> Value) throws(E) -> Value {
+        LoopGuard.willBlock("the lock of \(id)")
+        return try files.withLock { files throws(E) in try body(&files) }
+    }
+
+    /// Nil while a write is in progress.
+    @inline(__always)
+    func tryFiles<Value: Sendable, E>(_ body: (inout ReplicaLog) throws(E) -> Value?) throws(E) -> Value? {
+        try files.withLockIfAvailable { files throws(E) in try body(&files) } ?? nil
+    }
+
+    // MARK: - Roles
+
+    /// Takes the role that the controller has committed.
+    /// - Returns: nil, with nothing changed, while a write is in progress.
+    package func become(_ assigned: PartitionState, on broker: BrokerID, mayLead: Bool = true) -> LoopMask? {
+        let wake = tryFiles { files -> LoopMask? in
             guard let end = files.log?.endOffset ?? files.closed?.summary.endOffset else { return 0 }
-            let isCompacted = files.log?.mayBeCompacted ?? false
-            return standing.withLock { $0.become(state, on: broker, logEnd: end, isCompacted: isCompacted, mayLead: mayLead) }
+            return withReader { state, reader -> LoopMask in
+                guard let reader else { return 0 }
+                let log = ReplicaState.LogSummary(
+                    start: reader.startOffset, end: end, lastEpoch: reader.history.latestEpoch,
+                    isCompacted: files.log?.mayBeCompacted ?? false,
+                    isBehindBucket: state.tier.isAhead(of: reader, electedIn: assigned))
+                return state.assign(assigned, on: broker, log: log, mayLead: mayLead)
+            }
         }
-        guard case .some(let wake?) = wake else { return nil }
-        noteChange()
+        if wake != nil { noteChange() }
         return wake
     }
 
     /// For a state that `become` could not apply yet. If it names another leader, clients are sent there at once.
-    /// - Returns: the loops to wake.
-    package func resignIfDeposed(by state: PartitionState) -> UInt64 { standing.withLock { $0.resignIfDeposed(by: state) } }
+    package func resignIfDeposed(by state: PartitionState) -> LoopMask {
+        withState { $0.resignIfDeposed(by: state) }
+    }
 
-    /// Its disk failed, or it is deleted: no more of it from here on.
-    /// - Parameter code: what clients are told: where others have it now they are to ask those.
-    /// - Returns: the loops to wake, so that what waits learns of it. A write may still be in progress: see `detachLog`.
-    package func takeOffline(_ reason: String, _ code: ErrorCode = .kafkaStorageError) -> (wake: UInt64, wasOnline: Bool) {
+    /// While suspended, the replica rejects requests with NOT_LEADER_OR_FOLLOWER and `isLed` is false.
+    package func setSuspended(_ isSuspended: Bool) -> LoopMask { withState { $0.setSuspended(isSuspended) } }
+
+    /// Permanent. A write may still be in progress: see `detachLog`.
+    package func takeOffline(_ reason: String, _ code: ErrorCode = .kafkaStorageError) -> (
+        wake: LoopMask, wasOnline: Bool
+    ) {
         defer { noteChange() }
-        let result = standing.withLock { standing in
-            let wasOnline = standing.offlineReason == nil
-            return (standing.takeOffline(reason, code), wasOnline)
-        }
+        let result = shared.withLock { ($0.state.takeOffline(reason, code), $0.reader.take() != nil) }
         _ = detachLog()
         return result
     }
 
-    /// While suspended, the replica rejects requests with NOT_LEADER_OR_FOLLOWER and `isLed` is false. Its role stays.
-    /// - Returns: the loops to wake.
-    package func setSuspended(_ isSuspended: Bool) -> UInt64 { standing.withLock { $0.setSuspended(isSuspended) } }
-
     /// Drops the log of an offline partition, after which its directory may be renamed.
     /// - Returns: false while a write is in progress.
-    package func detachLog() -> Bool {
-        let detached: Void? = files.withLockIfAvailable { files in
-            files.log = nil
-            disk.preallocations.update(self, &files)
-        }
-        return detached != nil
-    }
+    package func detachLog() -> Bool { tryFiles { $0.detach(from: self) } != nil }
 
     /// Takes the partition offline after any write in progress.
-    /// - Returns: the loops to wake, and the log to close unless the partition was already offline.
-    package func shutDown() -> (wake: UInt64, log: Log?, closed: ClosedLog?) {
+    /// - Returns: also the log to close, unless the partition was already offline.
+    package func shutDown() -> (wake: LoopMask, log: Log?, closed: ClosedLog?) {
         guard offlineReason == nil else { return (0, nil, nil) }
         defer { noteChange() }
-        let log = Handed()
-        let wake = files.withLock { files in
-            (log.value, log.closed) = (files.log, files.closed)
-            files.log = nil
-            return standing.withLock { $0.takeOffline("the broker is stopping") }
+        let (taken, wake) = files.withLock { files in
+            let wake = shared.withLock {
+                $0.reader = nil
+                return $0.state.takeOffline("the broker is stopping", .kafkaStorageError)
+            }
+            return (files.take(), wake)
         }
-        return (wake, log.value, log.closed)
+        return (wake, taken.log, taken.closed)
     }
 
-    /// Carries the log out of the lock: from there on the caller alone has it.
-    private final class Handed: @unchecked Sendable {
-        var value: Log?
-        var closed: ClosedLog?
-    }
-
-    /// The log's settings change only if no write is in progress. The commit rules change at once, except that write caching
-    /// must not commit records that are only in the tail.
-    /// - Returns: the loops to wake: switching write caching on commits what waited for the disk, and asking for fewer replicas what
-    ///   waited for them. Unless `isComplete`, the call must be repeated.
-    package func configure(_ config: TopicConfig) -> (wake: UInt64, isComplete: Bool) {
+    /// The log's settings change only if no write is in progress. The commit rules change at once, except that write
+    /// caching must not commit records that are only in the tail. Unless `isComplete`, the call must be repeated.
+    package func configure(_ config: TopicConfig) -> (wake: LoopMask, isComplete: Bool) {
         defer { noteChange() }
-        let isWritten: Bool? = files.withLockIfAvailable { files in
-            files.log?.config = config.log
-            files.closed?.config = config.log
-            files.writeCaching = config.writeCaching
-            return files.log?.tail?.unwrittenFrom == nil
-        }
+        let isWritten: Bool? = tryFiles { $0.configure(config) }
         let mayCache = isWritten.map { $0 || isDurable } ?? false
-        return standing.withLock { standing in
-            standing.tier.isConfigured = config.log.isTiered
-            let caches = config.writeCaching && (standing.writeCaching || mayCache)
-            let wake = standing.configure(writeCaching: caches, inSyncMin: config.minInSyncReplicas)
+        return withState { state in
+            state.tier.isConfigured = config.log.isTiered
+            let caches = config.writeCaching && (state.writeCaching || mayCache)
+            let wake = state.configure(writeCaching: caches, inSyncMin: config.minInSyncReplicas)
             return (wake, isWritten != nil && caches == config.writeCaching)
         }
     }
 
-    // MARK: - What is known of it
+    // MARK: - Moving to another log directory
 
-    package var key: TopicIDPartition { TopicIDPartition(topic: topicID, partition: id.partition) }
+    /// What the next `Partition` continues with. Its holder is the log's only user.
+    package struct Released: @unchecked Sendable {
+        package let log: Log
+        fileprivate let state: ReplicaState
+        fileprivate let reader: LogReader?
+        package let wake: LoopMask
 
-    package var highWatermark: Offset { standing.withLock { $0.highWatermark } }
-
-    /// What is committed, and how often the log was cut: what was appended before a cut may be gone, however high the high watermark is.
-    package struct Committed: Sendable {
-        package let highWatermark: Offset
-        package let cuts: Int
+        package var byteCount: Int64? { reader?.byteCount }
     }
-    package var committed: Committed { standing.withLock { Committed(highWatermark: $0.highWatermark, cuts: $0.cuts) } }
-    package var leaderEpoch: LeaderEpoch { standing.withLock { $0.leaderEpoch } }
-    package var isLed: Bool { standing.withLock { $0.isLed } }
-    package var isSuspended: Bool { standing.withLock { $0.isSuspended } }
-    /// Nil while this broker does not lead it.
-    package var epochLed: LeaderEpoch? { standing.withLock { $0.isLed ? $0.leaderEpoch : nil } }
+
+    /// Rejects new writes, and still completes the earlier ones.
+    /// - Returns: whether those are committed. A follower can fetch them again.
+    package func close() -> Bool {
+        withReader { state, reader in
+            state.isClosedForMove = true
+            return !state.isLeader || state.highWatermark >= reader?.endOffset ?? 0
+        }
+    }
+
+    package func reopen() { withState { $0.isClosedForMove = false } }
+
+    /// - Returns: nil if the replica is offline or its log is closed, or while a write is in progress.
+    package func release(_ reason: String) -> Released? {
+        defer { noteChange() }
+        return tryFiles { files in
+            guard offlineReason == nil, let log = files.log else { return nil }
+            files.detach(from: self)
+            return shared.withLock {
+                Released(
+                    log: log, state: $0.state, reader: $0.reader.take(),
+                    wake: $0.state.takeOffline(reason, .notLeaderOrFollower, isMoving: true))
+            }
+        }
+    }
+
+    /// - Parameter log: the released log or a copy of it, completely synced.
+    package convenience init(
+        taking released: Released, log: sending Log, of old: Partition, on disk: BrokerDisk,
+        writeCaching: Bool
+    ) {
+        var state = released.state
+        state.resumeAfterMove(logEnd: log.reader.endOffset)
+        self.init(old.id, old.topicID, disk, state, log.reader, ReplicaLog(log, writeCaching: writeCaching))
+        fetcherLoop = old.fetcherLoop
+    }
+
+    /// Another `Partition` has the log now.
+    package func hasLeft() { withState { $0.moveEnded() } }
+
+    // MARK: - Status
+
+    /// Records that were appended before a truncation may be gone, whatever the high watermark.
+    package typealias Committed = (highWatermark: Offset, truncations: Int)
+    package typealias Mark = (end: Offset, truncations: Int)
+
     package struct Leadership: Equatable, Sendable {
         /// `.none` unless this replica follows a leader.
         package let followed: BrokerID
@@ -202,51 +244,87 @@ package final class Partition: Sendable {
         package var epochLed: LeaderEpoch? { isLed ? epoch : nil }
     }
 
-    /// Cheaper than `place`, which reads the log.
+    package var key: TopicIDPartition { TopicIDPartition(topic: topicID, partition: id.partition) }
+    package var highWatermark: Offset { withState { $0.highWatermark } }
+    package var committed: Committed { withState { ($0.highWatermark, $0.truncations) } }
+    package var leaderEpoch: LeaderEpoch { withState { $0.leaderEpoch } }
+    package var isLed: Bool { withState { $0.isLed } }
+    package var epochLed: LeaderEpoch? { withState { $0.isLed ? $0.leaderEpoch : nil } }
+    package var isSuspended: Bool { withState { $0.isSuspended } }
+    /// Stays true once another `Partition` has taken over.
+    package var isClosedForMove: Bool { withState { $0.isClosedForMove } }
+    /// Nil when offline.
+    package var reader: LogReader? { withReader { $1 } }
+    /// -1 when offline.
+    package var logEnd: Offset { withReader { $1?.endOffset ?? -1 } }
+    package var isDurable: Bool { withReader { $0.durable.value >= $1?.endOffset ?? 0 } }
+    package var mark: Mark { withReader { ($1?.endOffset ?? 0, $0.truncations) } }
+    package var shardStatus: ShardStatus { shard.load() ?? shard.storeIfNil(ShardStatus()) }
+
     package var leadership: Leadership {
-        standing.withLock { standing in
-            switch standing.role {
-            case .leader: Leadership(followed: .none, epoch: standing.leaderEpoch, isLed: true)
-            case .follower(let leader): Leadership(followed: leader, epoch: standing.leaderEpoch, isLed: false)
-            case .offline: Leadership(followed: .none, epoch: standing.leaderEpoch, isLed: false)
-            }
+        withState { Leadership(followed: $0.followed, epoch: $0.leaderEpoch, isLed: $0.isLeader) }
+    }
+
+    package var offlineReason: String? {
+        withState { if case .offline(let reason, _, _) = $0.role { reason } else { nil } }
+    }
+
+    /// The data loop that replicates this partition while it follows a leader. Only that loop changes it.
+    package var fetcherLoop: LoopID {
+        get { LoopID(Int(fetcherIndex.load(ordering: .sequentiallyConsistent))) }
+        set { fetcherIndex.store(Int8(newValue.index), ordering: .sequentiallyConsistent) }
+    }
+
+    /// The counters of this partition's topic. `resolve` runs on first use only.
+    package func traffic(resolve: () -> TrafficCounters) -> TrafficCounters {
+        topicTraffic.load() ?? topicTraffic.storeIfNil(resolve())
+    }
+
+    /// Whether the journal may drop the records before the mark. A truncation syncs the files.
+    package func isInFiles(upTo mark: Mark) -> Bool {
+        withState {
+            if case .offline(_, _, isMoving: false) = $0.role { return true }
+            return $0.truncations > mark.truncations || $0.durable.inFiles >= mark.end
         }
     }
 
-    /// Nil when it is offline.
-    package var reader: LogReader? { standing.withLock { $0.reader } }
-    package var offlineReason: String? { standing.withLock { $0.offlineReason } }
-    /// The offset that the next record gets; -1 when it is offline.
-    package var logEnd: Offset { standing.withLock { $0.reader?.endOffset ?? -1 } }
-
-    /// Every record is on stable storage.
-    package var isDurable: Bool { standing.withLock { $0.durable.value >= $0.reader?.endOffset ?? 0 } }
-    /// How far a log reached at some moment.
-    package struct Mark: Sendable {
-        fileprivate let end: Offset
-        fileprivate let cuts: Int
-    }
-
-    package var mark: Mark { standing.withLock { Mark(end: $0.reader?.endOffset ?? 0, cuts: $0.cuts) } }
-
-    /// The log's files have everything for good that it had then. So they have where it was cut since, which syncs them; and where it is
-    /// offline, since nobody will ask.
-    package func isInFiles(upTo mark: Mark) -> Bool {
-        standing.withLock { $0.reader == nil && !$0.isLeaving || $0.cuts > mark.cuts || $0.durable.inFiles >= mark.end }
-    }
-
-    /// Notes that `loop` has something waiting here.
-    /// - Returns: the high watermark now, for the caller to see whether it moved since it last looked; nil when nobody will be told any
-    ///   more, because nothing can be read here.
+    /// Has `loop` woken when the high watermark moves.
+    /// - Returns: the current one, or nil if the replica serves no reads.
     package func await(by loop: LoopID) -> Offset? {
-        standing.withLock {
-            guard $0.refusal(id, followerWillDo: true) == nil else { return nil }
-            $0.waitingLoops |= loop.bit
+        withState {
+            guard $0.isLed || $0.error(id, allowsFollower: true) == nil else { return nil }
+            $0.awaitCommit(by: loop)
             return $0.highWatermark
         }
     }
-}
 
-extension LoopID {
-    package var bit: UInt64 { 1 << UInt64(index & 63) }
+    func failure(_ error: LogError) -> Failure {
+        switch error {
+        case .disk(let cause) where cause.reason == .noSpace:
+            Failure(code: .policyViolation, message: "\(id): the log directory is full", diskError: cause)
+        case .disk(let cause): Failure(code: .kafkaStorageError, message: "\(id): \(cause)", diskError: cause)
+        case .offsetOutOfRange: Failure(code: .offsetOutOfRange, message: "\(id): \(error)")
+        default: Failure(code: .kafkaStorageError, message: "\(id): \(error)")
+        }
+    }
+
+    // MARK: - Change lists
+
+    /// Lists the partition for checkpoints, retention and metrics. Call it after the change, or under its lock.
+    package func noteChange() {
+        if isChanged.load(ordering: .relaxed) { return }
+        if !isChanged.exchange(true, ordering: .acquiringAndReleasing) { disk.changes.add(self) }
+    }
+
+    /// Call before looking at the partition.
+    package func changesSeen() { isChanged.store(false, ordering: .sequentiallyConsistent) }
+
+    /// The files must be synced before the journal may drop its records.
+    func noteUnsettled() {
+        if isUnsettled.load(ordering: .relaxed) { return }
+        if !isUnsettled.exchange(true, ordering: .acquiringAndReleasing) { disk.unsettled.add(self) }
+    }
+
+    /// Call before that sync.
+    package func settlingBegins() { isUnsettled.store(false, ordering: .sequentiallyConsistent) }
 }

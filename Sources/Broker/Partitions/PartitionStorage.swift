@@ -37,7 +37,7 @@ package struct PartitionStorage {
 
     /// Does not wait. Nil if the log is closed or being written.
     package func isFenced(_ producerID: Int64, epoch: Int16) -> Bool? {
-        partition.files.withLockIfAvailable { $0.log?.isFenced(producerID, epoch: epoch) } ?? nil
+        partition.tryFiles { $0.log?.isFenced(producerID, epoch: epoch) }
     }
 
     // MARK: - Maintenance
@@ -90,32 +90,16 @@ package struct PartitionStorage {
     /// Frees the buffers of a log without appends since its last checkpoint. Closes it if nobody has read it
     /// lately either. Does nothing while a write is in progress.
     package func closeIfIdle() throws(DiskError) {
-        try partition.files.withLockIfAvailable { files throws(DiskError) in
-            guard let log = files.log, partition.offlineReason == nil else { return }
-            let isSettled = partition.standing.withLock {
-                min($0.highWatermark, $0.durable.inFiles) >= log.endOffset && !$0.isClosing
+        try partition.tryFiles { files throws(DiskError) -> Void? in
+            guard let log = files.log, partition.offlineReason == nil else { return nil }
+            let isSettled = partition.withState {
+                min($0.highWatermark, $0.durable.inFiles) >= log.endOffset && !$0.isClosedForMove
             }
             guard closesLogs, isSettled, !files.isSyncing, let table = partition.disk.closedLogs,
                 let closed = try ClosedLog.close(log, in: table, owner: partition)
             else { return try log.releaseIfIdle() }
-            files.log = nil
-            files.closed = closed
-            partition.disk.preallocations.update(partition, &files)
-            partition.noteChange()
-        }
-    }
-
-    /// Opens the log if it is closed.
-    func open(_ files: inout Partition.Files) -> Failure? {
-        guard let closed = files.closed else { return nil }
-        guard let reader = partition.reader else { return partition.refusalToWrite(inSyncMin: 0) }
-        do {
-            files.log = try closed.open(partition.id, partition.topicID, for: reader)
-            partition.noteChange()
-            return nil
-        } catch {
-            partition.disk.unopenable.add(partition, error)
-            return Partition.failure(of: error, partition.id)
+            files.detach(from: partition, leaving: closed)
+            return partition.noteChange()
         }
     }
 
@@ -216,7 +200,7 @@ package struct PartitionStorage {
 extension Partition: LogOwner {
     /// After corruption, the reader's client looks for another leader.
     package func openLog() throws(LogError) {
-        if let failure = withFiles({ storage.open(&$0) }) {
+        if let failure = withFiles({ $0.openIfClosed(self) }) {
             throw failure.diskError.map(LogError.disk) ?? .stale
         }
     }

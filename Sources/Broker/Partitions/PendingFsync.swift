@@ -1,5 +1,4 @@
 import CommitLog
-import Synchronization
 package import Vocabulary
 
 /// Records that only the leader's own fsync keeps above the high watermark.
@@ -21,14 +20,14 @@ package struct PendingFsync: Sendable {
         of partition: Partition, inSyncMin: Int, upTo offset: Offset? = nil,
         currentEpoch: LeaderEpoch = .unknown
     ) {
-        let pending: (end: Offset, truncations: Int)? = partition.standing.withLock { state in
-            guard let logEnd = state.reader?.endOffset else { return nil }
+        let pending: (end: Offset, truncations: Int)? = partition.withReader { state, reader in
+            guard let logEnd = reader?.endOffset else { return nil }
             let end = offset ?? logEnd
             guard end <= logEnd, state.awaitsSync(upTo: end), state.inSyncCount == 1,
                 state.requiredInSync(inSyncMin) <= 1,
-                state.refusal(partition.id, epoch: currentEpoch) == nil
+                state.error(partition.id, epoch: currentEpoch) == nil
             else { return nil }
-            return (end, state.cuts)
+            return (end, state.truncations)
         }
         guard let pending else { return nil }
         self.partition = partition
@@ -38,16 +37,16 @@ package struct PendingFsync: Sendable {
     /// False once the fsync has completed, leadership is lost or the partition is offline.
     /// - Parameter loop: registered for a wake-up under the same lock, so that it misses none.
     package func isPending(waking loop: LoopID? = nil) -> Bool {
-        partition.standing.withLock { state in
-            guard state.cuts == truncations, state.awaitsSync(upTo: end) else { return false }
-            if let loop { state.waitingLoops |= loop.bit }
+        partition.withState { state in
+            guard state.truncations == truncations, state.awaitsSync(upTo: end) else { return false }
+            if let loop { state.awaitCommit(by: loop) }
             return true
         }
     }
 }
 
-extension Partition.Standing {
+extension ReplicaState {
     fileprivate func awaitsSync(upTo end: Offset) -> Bool {
-        highWatermark < end && durable.value < end && role == .leader
+        highWatermark < end && durable.value < end && isLeader
     }
 }

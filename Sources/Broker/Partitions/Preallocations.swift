@@ -16,19 +16,9 @@ package final class Preallocations: Sendable {
 
     package init(_ space: ReservedSpace?) { self.space = space }
 
-    /// Lists a partition while it has a log that has preallocated. Must follow an append, and the log's removal.
-    func update(_ partition: Partition, _ files: inout Partition.Files) {
-        if files.isHolder {
-            if files.log == nil { remove(partition, &files) }
-        } else if files.log?.hasPreallocation == true {
-            files.isHolder = true
-            holders.withLock { $0[partition.key] = partition }
-        }
-    }
-
-    private func remove(_ partition: Partition, _ files: inout Partition.Files) {
-        files.isHolder = false
-        holders.withLock { if $0[partition.key] === partition { $0[partition.key] = nil } }
+    func set(_ partition: Partition, isHolder: Bool) {
+        let key = partition.key
+        holders.withLock { if isHolder || $0[key] === partition { $0[key] = isHolder ? partition : nil } }
     }
 
     /// Breaks the reference cycle through the partitions' disk.
@@ -62,8 +52,7 @@ package final class Preallocations: Sendable {
         let results = partitions.map { partition in
             Result { () throws(DiskError) in
                 try partition.withFiles { files throws(DiskError) in
-                    if partition.offlineReason == nil { try files.log?.releasePreallocation() }
-                    remove(partition, &files)
+                    try files.releasePreallocation(of: partition)
                 }
             }
         }

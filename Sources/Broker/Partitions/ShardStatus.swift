@@ -21,9 +21,3 @@ package final class ShardStatus: Sendable {
         unloadedAt.load(ordering: .acquiring) > time.nanoseconds
     }
 }
-
-extension Partition {
-    package var shardStatus: ShardStatus {
-        lazyShardStatus.load() ?? lazyShardStatus.storeIfNil(ShardStatus())
-    }
-}

@@ -12,22 +12,28 @@ package struct LoopID: Hashable, Sendable {
     package static let quorum = LoopID(-2)
     /// Loops are kept as bits of one word where a partition notes who waits.
     package static let countMax = 64
+    package var bit: LoopMask { 1 << UInt64(index & 63) }
 }
+
+/// A set of loops, with the `bit` of each.
+package typealias LoopMask = UInt64
 
 /// Makes targets durable, off the loop; the answer is a `SyncOutcome` to `loop`. A target that is gone meanwhile (its topic was
 /// deleted) counts as done.
-package struct SyncRequest: Sendable {
+package final class SyncRequest: Sendable {
     package let disk: any Disk
     /// To be written before.
     package let write: DurableWrite?
-    package let targets: [SyncTarget]
+    private let otherTargets: [SyncTarget]
     package let owner: SyncOwner
     package let loop: LoopID
+
+    package var targets: [SyncTarget] { write.map { [.file($0.file)] } ?? otherTargets }
 
     package init(disk: any Disk, targets: [SyncTarget], owner: SyncOwner, loop: LoopID) {
         self.disk = disk
         write = nil
-        self.targets = targets
+        otherTargets = targets
         self.owner = owner
         self.loop = loop
     }
@@ -35,7 +41,7 @@ package struct SyncRequest: Sendable {
     package init(disk: any Disk, write: DurableWrite, owner: SyncOwner, loop: LoopID) {
         self.disk = disk
         self.write = write
-        targets = [.file(write.file)]
+        otherTargets = []
         self.owner = owner
         self.loop = loop
     }
@@ -58,14 +64,18 @@ package struct FileRange: Sendable {
     package let file: FileID
     package let position: Int64
     package let count: Int
+
+    package init(disk: any Disk, file: FileID, position: Int64, count: Int) {
+        (self.disk, self.file, self.position, self.count) = (disk, file, position, count)
+    }
 }
 
 package enum SyncOwner: Sendable {
-    case partition(Partition, LogSync)
+    indirect case partition(Partition, LogSync)
     /// What the disk's journal had to write.
     case journal(BrokerDisk, Journal.Ticket)
     case journalGrowth(BrokerDisk, DurableWrite)
-    case metadataLog(LogSync)
+    indirect case metadataLog(LogSync)
     /// A piece of a snapshot in the making, by the snapshot's end.
     case snapshot(end: Offset)
 }

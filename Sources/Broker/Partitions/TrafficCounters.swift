@@ -1,4 +1,5 @@
 import Synchronization
+import Vocabulary
 
 /// The record batch bytes of one topic or client id. Any loop may add to them.
 package final class TrafficCounters: Sendable {
@@ -26,12 +27,5 @@ package final class TrafficCounters: Sendable {
         Totals(
             produced: produced.load(ordering: .relaxed), fetched: fetched.load(ordering: .relaxed),
             replicated: replicated.load(ordering: .relaxed))
-    }
-}
-
-extension Partition {
-    /// The counters of this partition's topic. `resolve` runs on first use only.
-    package func traffic(resolve: () -> TrafficCounters) -> TrafficCounters {
-        topicTraffic.load() ?? topicTraffic.storeIfNil(resolve())
     }
 }

@@ -72,12 +72,10 @@ struct DescribeProducersHandler: APIHandler {
     ) -> DescribeProducersResponse {
         var response = DescribeProducersResponse()
         response.topics = withoutDuplicates(request).topics.map { asked in
-            var topic = DescribeProducersResponse.TopicResponse()
-            topic.name = asked.name
+            var topic = DescribeProducersResponse.TopicResponse(name: asked.name)
             let isValid = TopicName.problem(asked.name) == nil
             topic.partitions = asked.partitionIndexes.map { index in
-                var result = DescribeProducersResponse.PartitionResponse()
-                result.partitionIndex = index
+                var result = DescribeProducersResponse.PartitionResponse(partitionIndex: index)
                 if isValid {
                     describe(asked.name, index, &result)
                 } else {
@@ -102,14 +100,11 @@ struct DescribeProducersHandler: APIHandler {
         do throws(Partition.Failure) {
             let producers = try partition.storage.producers()
             result.activeProducers = producers.sorted { $0.producerID < $1.producerID }.map { producer in
-                var state = DescribeProducersResponse.ProducerState()
-                (state.producerId, state.producerEpoch) = (producer.producerID, Int32(producer.producerEpoch))
-                (state.lastSequence, state.lastTimestamp) = (
-                    producer.lastSequence, producer.lastTimestamp.milliseconds
-                )
-                state.coordinatorEpoch = producer.coordinatorEpoch
-                state.currentTxnStartOffset = producer.currentTransactionStart.value
-                return state
+                .init(
+                    producerId: producer.producerID, producerEpoch: Int32(producer.producerEpoch),
+                    lastSequence: producer.lastSequence, lastTimestamp: producer.lastTimestamp.milliseconds,
+                    coordinatorEpoch: producer.coordinatorEpoch,
+                    currentTxnStartOffset: producer.currentTransactionStart.value)
             }
         } catch {
             (result.errorCode, result.errorMessage) = (error.code.rawValue, error.message)

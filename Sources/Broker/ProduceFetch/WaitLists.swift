@@ -25,11 +25,11 @@ struct WaitLists<Wait> {
 
     private var nodes: [Node] = []
     private var free: Int32 = -1
-    private var lists = [ObjectIdentifier: Ends]()
+    private var lists = [ObjectKey: Ends]()
     private(set) var count = 0
 
     mutating func add(_ wait: Wait, for partition: Partition) -> Place {
-        let key = ObjectIdentifier(partition)
+        let key = ObjectKey(partition)
         let last = lists[key]?.last ?? -1
         let node = Node(wait: wait, partition: partition, next: -1, previous: last)
         let index: Int32
@@ -54,7 +54,7 @@ struct WaitLists<Wait> {
     mutating func remove(_ place: Place) {
         let node = nodes[Int(place.index)]
         guard let partition = node.partition else { invariantFailed("a wait list entry was removed twice") }
-        let key = ObjectIdentifier(partition)
+        let key = ObjectKey(partition)
         if node.previous >= 0 { nodes[Int(node.previous)].next = node.next } else { lists[key]!.first = node.next }
         if node.next >= 0 { nodes[Int(node.next)].previous = node.previous } else { lists[key]!.last = node.previous }
         if lists[key]!.first < 0 { lists[key] = nil }
@@ -63,34 +63,22 @@ struct WaitLists<Wait> {
         count -= 1
     }
 
-    func isEmpty(for partition: Partition) -> Bool { lists[ObjectIdentifier(partition)] == nil }
+    func isEmpty(for partition: Partition) -> Bool { lists[ObjectKey(partition)] == nil }
+
 
     /// The one that waits longest.
     func first(for partition: Partition) -> (place: Place, wait: Wait)? {
-        guard let ends = lists[ObjectIdentifier(partition)] else { return nil }
+        guard let ends = lists[ObjectKey(partition)] else { return nil }
         return (Place(index: ends.first), nodes[Int(ends.first)].wait!)
     }
 
-    /// Takes out all that wait for it, longest first, up to the first that does not satisfy `isOver`.
-    mutating func removeAll(for partition: Partition, while isOver: (Wait) -> Bool = { _ in true }) -> [(place: Place, wait: Wait)] {
-        let key = ObjectIdentifier(partition)
-        guard let ends = lists[key] else { return [] }
-        var index = ends.first
-        var waits: [(Place, Wait)] = []
-        while index >= 0, let wait = nodes[Int(index)].wait, isOver(wait) {
-            waits.append((Place(index: index), wait))
-            let next = nodes[Int(index)].next
-            nodes[Int(index)] = Node(wait: nil, partition: nil, next: free, previous: -1)
-            free = index
-            index = next
+    /// Takes out all that wait for it, longest first.
+    mutating func removeAll(for partition: Partition, _ body: (Wait) -> Void) {
+        var index = lists.removeValue(forKey: ObjectKey(partition))?.first ?? -1
+        while index >= 0 {
+            let node = exchange(&nodes[Int(index)], with: Node(wait: nil, partition: nil, next: free, previous: -1))
+            (free, index, count) = (index, node.next, count - 1)
+            if let wait = node.wait { body(wait) }
         }
-        count -= waits.count
-        if index < 0 {
-            lists[key] = nil
-        } else if !waits.isEmpty {
-            nodes[Int(index)].previous = -1
-            lists[key]!.first = index
-        }
-        return waits
     }
 }

@@ -3,6 +3,11 @@ package import Vocabulary
 
 /// What the maintenance of local logs needs from the storage that holds their older records.
 package protocol RemoteTier: AnyObject {
+    /// At the last check, the store responded but lacked the cluster's objects.
+    var isStoreLost: Bool { get }
+
+    /// Updates `isStoreLost`, which takes long if the store hangs.
+    func checkStore(completion: @escaping () -> Void)
     /// Passes the metadata's view of the remote records to a replica, before it takes a role.
     func updateRemoteLog(of partition: Partition)
     /// Local retention would delete up to `end` if those records were uploaded.

@@ -40,21 +40,21 @@ final class AppendQueues {
 
     private unowned let loop: LoopEnvironment
     private unowned let writer: PartitionWriter
-    private var queues: [ObjectIdentifier: Queue] = [:]
+    private var queues: [ObjectKey: Queue] = [:]
     private var isWatching: Bool = false
 
     init(loop: LoopEnvironment, writer: PartitionWriter) { (self.loop, self.writer) = (loop, writer) }
 
     func contains(_ partition: Partition) -> Bool {
-        !queues.isEmpty && queues[ObjectIdentifier(partition)] != nil
+        !queues.isEmpty && queues[ObjectKey(partition)] != nil
     }
 
     func add(_ append: QueuedAppend, to partition: Partition) {
         let entry = Entry(append, deadline: append.timeoutMs.map { loop.now.adding(milliseconds: Int64($0)) })
         writer.queue(of: partition.disk).hold(append.byteCount)
-        if let queue = queues[ObjectIdentifier(partition)] { return queue.waiting.append(entry) }
+        if let queue = queues[ObjectKey(partition)] { return queue.waiting.append(entry) }
         let queue = Queue(partition)
-        (queues[ObjectIdentifier(partition)], queue.waiting) = (queue, [entry])
+        (queues[ObjectKey(partition)], queue.waiting) = (queue, [entry])
         advance(queue)
     }
 
@@ -83,7 +83,7 @@ final class AppendQueues {
                 }
             }
         }
-        queues[ObjectIdentifier(partition)] = nil
+        queues[ObjectKey(partition)] = nil
     }
 
     private func finishWrite(

@@ -1,5 +1,8 @@
+import BrokerRuntime
+import Metadata
 import Partitions
 import Requests
+import Synchronization
 package import Vocabulary
 
 /// A request that waits until its records are committed in one or more partitions.
@@ -21,6 +24,7 @@ package struct CommitWait {
     /// Changes at a timeout, which leaves the waiter's entries in their queues.
     fileprivate var generation: Int = 0
     fileprivate var timer: LoopTimers.Timer?
+    package fileprivate(set) var timing: CommitTiming = CommitTiming()
 
     package init() {}
 
@@ -29,6 +33,20 @@ package struct CommitWait {
 
 /// One loop's commit waits, by partition.
 final class CommitWaits {
+    /// What makes an entry's records durable on the leader.
+    enum Fsync {
+        case journal(write: UInt64)
+        case files(upTo: Offset)
+
+        func covers(_ other: Fsync) -> Bool {
+            switch (self, other) {
+            case (.journal(let done), .journal(let write)): write <= done
+            case (.files(let done), .files(let end)): end <= done
+            default: false
+            }
+        }
+    }
+
     private struct Entry {
         let waiter: any CommitWaiter
         let slot: Int
@@ -36,6 +54,8 @@ final class CommitWaits {
         let end: Offset
         /// After a truncation, the offsets below `end` may hold another leader's records.
         let truncations: Int
+        /// Nil once it has completed, or if it is not timed.
+        var fsync: Fsync?
 
         var hasTimedOut: Bool { waiter.commitWait.generation != generation }
     }
@@ -47,23 +67,31 @@ final class CommitWaits {
     }
 
     private let loop: LoopEnvironment
-    private var queues: [ObjectIdentifier: Queue] = [:]
+    private var ended: WorkList<Entry> = WorkList()
+    /// Empty arrays for new queues.
+    private var spares: [[Entry]] = []
+    private var queues: [ObjectKey: Queue] = [:]
 
     init(loop: LoopEnvironment) { self.loop = loop }
 
     var count: Int { queues.values.reduce(0) { $0 + $1.entries.count - $1.timedOutCount } }
 
     func hasWaits(on partition: Partition) -> Bool {
-        !queues.isEmpty && queues[ObjectIdentifier(partition)] != nil
+        !queues.isEmpty && queues[ObjectKey(partition)] != nil
     }
 
     func add(
-        _ waiter: any CommitWaiter, tag: Int, on partition: Partition, upTo end: Offset, truncations: Int
+        _ waiter: any CommitWaiter, tag: Int, on partition: Partition, upTo end: Offset, truncations: Int,
+        fsync: Fsync? = nil
     ) {
-        let (slot, generation) = waiter.commitWait.open(partition, tag: tag)
+        let (slot, generation) = waiter.commitWait.open(
+            partition, tag: tag, at: loop.now, awaitsFsync: fsync != nil)
         let entry = Entry(
-            waiter: waiter, slot: slot, generation: generation, end: end, truncations: truncations)
-        Self.insert(entry, into: &queues[ObjectIdentifier(partition), default: Queue()].entries)
+            waiter: waiter, slot: slot, generation: generation, end: end, truncations: truncations,
+            fsync: fsync)
+        Self.insert(
+            entry,
+            into: &queues[ObjectKey(partition), default: Queue(entries: spares.popLast() ?? [])].entries)
     }
 
     /// An entry for new records belongs at the end, so the search starts there.
@@ -80,12 +108,46 @@ final class CommitWaits {
         }
     }
 
+    /// Visits only the newest entries, so those that wait for a slow follower cost nothing.
+    func synced(_ partition: Partition, by done: Fsync) {
+        guard !queues.isEmpty, let index = queues.index(forKey: ObjectKey(partition)) else { return }
+        Self.mark(&queues.values[index].entries, syncedBy: done, loop)
+    }
+
+    private static func mark(_ entries: inout [Entry], syncedBy done: Fsync, _ loop: LoopEnvironment) {
+        for index in entries.indices.reversed() {
+            guard let fsync = entries[index].fsync else { return }
+            guard done.covers(fsync) else { continue }
+            let waiter = entries[index].waiter
+            entries[index].fsync = nil
+            waiter.commitWait.timing.synced(at: loop.now)
+            if case .files = done, let start = waiter.commitWait.timing.appendedAt {
+                loop.broker.metrics.fileSyncWaitNanoseconds.store(loop.now - start, ordering: .relaxed)
+            }
+        }
+    }
+
+    /// A file's fsync reports only to the loop that began it. The others assume the broker's last measured wait.
+    @inline(never)
+    private func estimateFsync(of waiter: any CommitWaiter, on partition: Partition) {
+        guard let start = waiter.commitWait.timing.appendedAt,
+            let state = loop.topology.image.partitions[partition.key], state.isr.count > 1
+        else { return }
+        let wait = loop.broker.metrics.fileSyncWaitNanoseconds.load(ordering: .relaxed)
+        waiter.commitWait.timing.synced(at: Instant(nanoseconds: start.nanoseconds + wait))
+    }
+
     func complete(on partition: Partition, _ committed: Partition.Committed) {
         let ended = take(on: partition) {
-            $0.end <= committed.highWatermark || $0.truncations != committed.cuts
+            $0.end <= committed.highWatermark || $0.truncations != committed.truncations
         }
         for entry in ended {
-            let isTruncated = entry.truncations != committed.cuts
+            switch entry.fsync {
+            case nil: break
+            case .journal: entry.waiter.commitWait.timing.synced(at: loop.now)
+            case .files: estimateFsync(of: entry.waiter, on: partition)
+            }
+            let isTruncated = entry.truncations != committed.truncations
             end(
                 entry,
                 failure: isTruncated
@@ -98,22 +160,24 @@ final class CommitWaits {
     }
 
     private func take(on partition: Partition, while hasEnded: (Entry) -> Bool) -> [Entry] {
-        let key = ObjectIdentifier(partition)
-        guard var queue = queues.removeValue(forKey: key) else { return [] }
-        var taken = queue.entries
-        if let first = queue.entries.firstIndex(where: { !hasEnded($0) }) {
-            taken = Array(queue.entries[..<first])
-            queue.entries.removeFirst(first)
-        } else {
-            queue.entries = []
+        guard let index = queues.index(forKey: ObjectKey(partition)) else { return [] }
+        var count = 0
+        let timedOutCount = queues.values[index].timedOutCount
+        var live = 0
+        for entry in queues.values[index].entries {
+            guard hasEnded(entry) else { break }
+            count += 1
+            if timedOutCount > 0, entry.hasTimedOut { continue }
+            ended.append(entry)
+            live += 1
         }
-        if queue.timedOutCount > 0 {
-            let count = taken.count
-            taken.removeAll(where: \.hasTimedOut)
-            queue.timedOutCount -= count - taken.count
+        queues.values[index].entries.removeFirst(count)
+        queues.values[index].timedOutCount -= count - live
+        if queues.values[index].entries.count == queues.values[index].timedOutCount {
+            let entries = queues.remove(at: index).value.entries
+            if entries.isEmpty, entries.capacity <= 16, spares.count < 256 { spares.append(entries) }
         }
-        if queue.entries.count > queue.timedOutCount { queues[key] = queue }
-        return taken
+        return ended.take()
     }
 
     private func end(_ entry: Entry, failure: (code: ErrorCode, message: String)?) {
@@ -126,11 +190,12 @@ final class CommitWaits {
 
     private func timeOut(_ waiter: any CommitWaiter, after milliseconds: Int32) {
         let open = waiter.commitWait.slots.compactMap { $0 }
-        let generation = waiter.commitWait.generation + 1
+        let (generation, timing) = (waiter.commitWait.generation + 1, waiter.commitWait.timing)
         waiter.commitWait = CommitWait()
         waiter.commitWait.generation = generation
-        for (partition, _) in open { queues[ObjectIdentifier(partition)]?.timedOutCount += 1 }
-        for (partition, _) in open { compactQueue(ObjectIdentifier(partition)) }
+        waiter.commitWait.timing = timing
+        for (partition, _) in open { queues[ObjectKey(partition)]?.timedOutCount += 1 }
+        for (partition, _) in open { compactQueue(ObjectKey(partition)) }
         for (_, tag) in open {
             waiter.commitFailed(tag: tag, .requestTimedOut, "not committed within \(milliseconds) ms")
         }
@@ -138,7 +203,7 @@ final class CommitWaits {
     }
 
     /// Removes timed-out entries once they are the majority, so that a timeout costs constant time on average.
-    private func compactQueue(_ key: ObjectIdentifier) {
+    private func compactQueue(_ key: ObjectKey) {
         guard let queue = queues[key], 2 * queue.timedOutCount > queue.entries.count else { return }
         let live = queue.entries.filter { !$0.hasTimedOut }
         queues[key] = live.isEmpty ? nil : Queue(entries: live)
@@ -148,7 +213,10 @@ final class CommitWaits {
 extension CommitWait {
     fileprivate var needsTimer: Bool { openCount > 0 && timer == nil }
 
-    fileprivate mutating func open(_ partition: Partition, tag: Int) -> (slot: Int, generation: Int) {
+    fileprivate mutating func open(_ partition: Partition, tag: Int, at now: Instant, awaitsFsync: Bool) -> (
+        slot: Int, generation: Int
+    ) {
+        timing.appended(at: now, awaitsFsync: awaitsFsync)
         slots.append((partition, tag))
         openCount += 1
         return (slots.count - 1, generation)

@@ -39,6 +39,7 @@ final class DiskQueue {
 
     let disk: BrokerDisk
     private unowned let loop: LoopEnvironment
+    private let needsStart: () -> Void
     private var writes: [Job] = []
     private var round: Round?
     /// `next` is reversed.
@@ -48,7 +49,9 @@ final class DiskQueue {
     private var isWatching: Bool = false
     private var progress: (doneCount: Int, stalledMs: Int64) = (0, 0)
 
-    init(_ disk: BrokerDisk, loop: LoopEnvironment) { (self.disk, self.loop) = (disk, loop) }
+    init(_ disk: BrokerDisk, loop: LoopEnvironment, needsStart: @escaping () -> Void) {
+        (self.disk, self.loop, self.needsStart) = (disk, loop, needsStart)
+    }
 
     var isFull: Bool { heldBytes >= Self.bytesMax }
     var isHung: Bool { progress.stalledMs >= Self.hungMs }
@@ -71,6 +74,7 @@ final class DiskQueue {
         } else {
             writes.append(job)
         }
+        needsStart()
         if !isWatching { watch() }
     }
 
@@ -90,8 +94,9 @@ final class DiskQueue {
 
     private func run(_ jobs: [Job], ended: @escaping () -> Void) -> Round {
         let round = Round(jobs)
-        loop.work.run(round, in: .appends(disk)) {
+        loop.work.run(round, in: .appends(disk)) { [needsStart] in
             ended()
+            needsStart()
             for job in jobs { job.completion() }
         }
         return round

@@ -11,12 +11,12 @@ final class JournalWriter {
     private struct Wait {
         let write: UInt64
         let partition: Partition
-        /// Both begin after the write, so that they delay no acknowledgement of these records.
-        let writeBack: FileRange?
-        let fullTail: UnwrittenTails.Entry?
+        /// It begins after the write, so that it delays no acknowledgement of these records.
+        let writeback: Partition.Writeback?
     }
 
     private let loop: LoopEnvironment
+    private var durable: WorkList<Partition> = WorkList()
     private var waits: [Wait] = []
     /// The disks with appends since the last `writeAll`.
     private var appendedTo: [BrokerDisk] = []
@@ -26,10 +26,7 @@ final class JournalWriter {
     /// Also for records that the journal did not take. It may then need to grow.
     func add(_ partition: Partition, _ appended: Partition.Appended) {
         if let write = appended.journalWrite {
-            waits.append(
-                Wait(
-                    write: write, partition: partition, writeBack: appended.writeBack,
-                    fullTail: appended.fullTail))
+            waits.append(Wait(write: write, partition: partition, writeback: appended.writeback))
         }
         add(partition.disk)
     }
@@ -37,6 +34,8 @@ final class JournalWriter {
     func add(_ disk: BrokerDisk) {
         if !appendedTo.contains(where: { $0 === disk }) { appendedTo.append(disk) }
     }
+
+    var hasAppends: Bool { !appendedTo.isEmpty }
 
     func writeAll() {
         if appendedTo.isEmpty { return }
@@ -64,15 +63,14 @@ final class JournalWriter {
     }
 
     func takeDurable(on disk: BrokerDisk, upTo write: UInt64) -> [Partition] {
-        var durable: [Partition] = []
         waits.removeAll { wait in
             guard wait.partition.disk === disk, wait.write <= write else { return false }
             durable.append(wait.partition)
-            if let range = wait.writeBack { loop.turn.emit(.writeBack(range)) }
-            if let entry = wait.fullTail { loop.post(.control(DiskEvent.tailFull(entry))) }
+            if case .range(let range) = wait.writeback { loop.turn.emit(.writeBack(range)) }
+            if case .tail(let entry) = wait.writeback { loop.post(.control(DiskEvent.tailFull(entry))) }
             return true
         }
-        return durable
+        return durable.take()
     }
 
     /// A journal that cannot grow for lack of space keeps its size.

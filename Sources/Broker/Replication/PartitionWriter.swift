@@ -30,7 +30,7 @@ package final class PartitionWriter {
     /// Partitions by the index of the loop to notify.
     private struct WakeUps {
         private(set) var loops: UInt64 = 0
-        private var partitions: [[Partition]] = Array(repeating: [], count: LoopID.countMax)
+        private var partitions: [WorkList<Partition>] = Array(repeating: WorkList(), count: LoopID.countMax)
 
         mutating func add(_ partition: Partition, for mask: UInt64) {
             loops |= mask
@@ -44,14 +44,13 @@ package final class PartitionWriter {
         mutating func take(for loop: LoopID) -> [Partition] {
             if loops & loop.bit == 0 { return [] }
             loops &= ~loop.bit
-            defer { partitions[loop.index] = [] }
-            return partitions[loop.index]
+            return partitions[loop.index].take()
         }
 
         var firstLoop: LoopID? { loops == 0 ? nil : LoopID(loops.trailingZeroBitCount) }
     }
 
-    private struct Observer { unowned let value: any PartitionObserver }
+    private struct Observer { unowned(unsafe) let value: any PartitionObserver }
 
     private static let syncRetryMs: Int64 = 1000
 
@@ -60,6 +59,10 @@ package final class PartitionWriter {
     private let journals: JournalWriter
     private lazy var appends: AppendQueues = AppendQueues(loop: loop, writer: self)
     private var diskQueues: [DiskQueue] = []
+    /// A disk queue may have a job to start.
+    private var hasDiskJobs: Bool = false
+    /// The journal had written the latest append before this loop learned of it.
+    private var isLastAppendDurable: Bool = false
     private var observers: [Observer] = []
     private var advanced: WakeUps = WakeUps()
     private var grown: WakeUps = WakeUps()
@@ -103,7 +106,7 @@ package final class PartitionWriter {
 
     func queue(of disk: BrokerDisk) -> DiskQueue {
         if let known = diskQueues.first(where: { $0.disk === disk }) { return known }
-        diskQueues.append(DiskQueue(disk, loop: loop))
+        diskQueues.append(DiskQueue(disk, loop: loop) { [unowned self] in hasDiskJobs = true })
         return diskQueues[diskQueues.count - 1]
     }
 
@@ -119,13 +122,17 @@ package final class PartitionWriter {
             }
         }
         if let sync = appended.sync { loop.turn.emit(.sync(sync)) }
-        if let range = appended.writeBack, appended.journalWrite == nil { loop.turn.emit(.writeBack(range)) }
+        if appended.journalWrite == nil, case .range(let range) = appended.writeback {
+            loop.turn.emit(.writeBack(range))
+        }
         grown.add(partition, for: appended.followers)
         advanced.add(partition, for: appended.wake | (isLate ? loop.id.bit : 0))
         if appended.needsSync { requestSync(of: partition) }
+        isLastAppendDurable = false
         if isLate, let write = appended.journalWrite, let durable = partition.disk.journal?.durableWrite,
             write <= durable
         {
+            isLastAppendDurable = true
             journalWritten(partition.disk, upTo: durable)
         }
     }
@@ -135,15 +142,18 @@ package final class PartitionWriter {
     /// Waits until the high watermark reaches `end`, after an append with acks=all.
     package func awaitCommit(
         of appended: Partition.Appended, on partition: Partition, upTo end: Offset,
-        _ waiter: any CommitWaiter, tag: Int
+        _ waiter: any CommitWaiter, tag: Int, timesFsync: Bool = false
     ) {
-        commits.add(waiter, tag: tag, on: partition, upTo: end, truncations: appended.cuts)
+        let fsync: CommitWaits.Fsync = appended.journalWrite.map { .journal(write: $0) } ?? .files(upTo: end)
+        commits.add(
+            waiter, tag: tag, on: partition, upTo: end, truncations: appended.truncations,
+            fsync: timesFsync && !isLastAppendDurable ? fsync : nil)
     }
 
     /// Waits until the high watermark reaches `end`, for records that were appended earlier.
     package func awaitCommit(on partition: Partition, upTo end: Offset, _ waiter: any CommitWaiter, tag: Int)
     {
-        commits.add(waiter, tag: tag, on: partition, upTo: end, truncations: partition.committed.cuts)
+        commits.add(waiter, tag: tag, on: partition, upTo: end, truncations: partition.committed.truncations)
         // The commit or the loss of leadership may already have happened, and then nothing would wake this loop.
         if partition.await(by: loop.id) ?? end >= end || !partition.isLed {
             advanced.add(partition, for: loop.id.bit)
@@ -172,13 +182,18 @@ package final class PartitionWriter {
     /// Has `logsGrew` called on these loops.
     package func wakeFollowers(_ loops: UInt64, of partition: Partition) { grown.add(partition, for: loops) }
 
+    package var hasWakeUps: Bool { advanced.loops | grown.loops != 0 }
+
     package var hasLocalWakeUps: Bool { (advanced.loops | grown.loops) & loop.id.bit != 0 }
 
     package func runLocalWakeUps() {
         while hasLocalWakeUps {
-            for partition in advanced.take(for: loop.id) { partitionAdvanced(partition) }
-            let partitions = grown.take(for: loop.id)
-            if !partitions.isEmpty { for observer in observers { observer.value.logsGrew(partitions) } }
+            if advanced.loops & loop.id.bit == 0 {
+                let partitions = grown.take(for: loop.id)
+                for observer in observers { observer.value.logsGrew(partitions) }
+            } else {
+                for partition in advanced.take(for: loop.id) { partitionAdvanced(partition) }
+            }
         }
     }
 
@@ -212,10 +227,12 @@ package final class PartitionWriter {
 
     // MARK: - fsync
 
+    package var hasWritesToStart: Bool { journals.hasAppends || hasDiskJobs }
+
     /// Starts the journal writes and the file I/O for all appends since the last call.
     package func startWrites() {
         journals.writeAll()
-        for queue in diskQueues { queue.start() }
+        if exchange(&hasDiskJobs, with: false) { for queue in diskQueues { queue.start() } }
     }
 
     /// Retries after a shortage of space or descriptors: on an idle partition, no append would do so.
@@ -250,6 +267,7 @@ package final class PartitionWriter {
 
     package func journalWritten(_ disk: BrokerDisk, upTo write: UInt64) {
         for partition in journals.takeDurable(on: disk, upTo: write) {
+            commits.synced(partition, by: .journal(write: write))
             wake(partition.journalWritten(upTo: write), for: partition)
         }
     }
@@ -261,6 +279,7 @@ package final class PartitionWriter {
         case .journalGrowth(let disk, let write): journals.grew(disk, by: write, outcome.error)
         case .partition(let partition, let sync):
             if let error = outcome.error { return loop.diskFailed(partition.disk, error) }
+            commits.synced(partition, by: .files(upTo: sync.upTo))
             if let synced = partition.syncCompletedOnLoop(sync, loop: loop.id) {
                 return complete(synced, on: partition)
             }

@@ -101,9 +101,7 @@ package final class TransactionVerifier {
     }
 
     private static func request(for batch: [Verification]) -> AddPartitionsToTxnRequest {
-        var request = AddPartitionsToTxnRequest()
-        request.transactions = batch.map(\.transaction)
-        return request
+        AddPartitionsToTxnRequest(transactions: batch.map(\.transaction))
     }
 
     private func handle(_ response: AddPartitionsToTxnResponse?, to batch: [Verification]) {

@@ -1,5 +1,6 @@
 import BrokerRuntime
 import Client
+import Messages
 import Partitions
 import Vocabulary
 import Wire
@@ -41,8 +42,11 @@ final class InPlaceEndpoint<Handler: InPlaceHandler>: APIEndpoint {
         _ body: UnsafeMutableRawBufferPointer, _ context: RequestContext, _ connection: BrokerConnection,
         _ sequence: UInt64
     ) throws(WireError) {
-        connection.client.affinity.pin()
-        connection.targetLoop = nil
+        // A follower's fetch session cannot move.
+        connection.targetLoop =
+            context.origin.kind == .client ? connection.client.affinity.noteTransfer(on: services.loop) : nil
+        connection.drainsForMove = context.apiKey == ApiKey.produce.rawValue
+        if context.origin.kind != .client { connection.client.affinity.pin() }
         try handler.handle(
             InPlaceRequest(body: body, context: context, connection: connection, sequence: sequence))
     }
@@ -84,8 +88,7 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
             }
         }
         let otherLoop = route(request, context, from: connection) { Array(body[..<at]) }
-        connection.client.affinity.noteRequest(to: otherLoop)
-        connection.targetLoop = connection.client.affinity.target
+        connection.targetLoop = connection.client.affinity.noteRequest(to: otherLoop)
     }
 
     func post(_ body: [UInt8], _ context: RequestContext) {

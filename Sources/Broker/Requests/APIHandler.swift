@@ -99,7 +99,6 @@ package struct ServedAPI: Sendable {
 
 extension ApiVersionsResponse.ApiVersion {
     package init(_ api: ServedAPI) {
-        self.init()
-        (apiKey, minVersion, maxVersion) = (api.key, api.versions.lowerBound, api.versions.upperBound)
+        self.init(apiKey: api.key, minVersion: api.versions.lowerBound, maxVersion: api.versions.upperBound)
     }
 }

@@ -131,9 +131,8 @@ package final class RequestDispatcher {
 
     /// An unknown ApiVersions version gets a version 0 response with the supported range (KIP-511).
     private func rejectVersion(of api: ServedAPI, _ context: RequestContext) {
-        var response = ApiVersionsResponse()
-        response.errorCode = ErrorCode.unsupportedVersion.rawValue
-        response.apiKeys = [ApiVersionsResponse.ApiVersion(api)]
+        let response = ApiVersionsResponse(
+            errorCode: ErrorCode.unsupportedVersion.rawValue, apiKeys: [ApiVersionsResponse.ApiVersion(api)])
         var context = context
         context.version = 0
         services.responder.send(EncodedResponse(response, for: context), for: context)

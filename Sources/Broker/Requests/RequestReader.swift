@@ -39,6 +39,8 @@ package final class RequestReader {
         } while !needsMoreBytes && connection.wantsRead
         // The state of a SASL exchange cannot move to another loop.
         if !connection.client.isAuthenticationComplete { connection.targetLoop = nil }
+        // The host moves only a dirty connection, and with acks=0 no response makes it one.
+        if consumed > 0, connection.targetLoop != nil { loop.turn.markDirty(connection) }
         return consumed
     }
 
@@ -56,6 +58,7 @@ package final class RequestReader {
         _ bytes: UnsafeMutableRawBufferPointer, _ consumed: inout Int, _ connection: BrokerConnection
     ) -> Bool {
         while connection.wantsRead {
+            if connection.receiver != nil { return true }
             let available = bytes.count - consumed - 4
             guard available >= 0 else { return true }
             let length = Int(Int32(bigEndian: bytes.loadUnaligned(fromByteOffset: consumed, as: Int32.self)))

@@ -24,6 +24,7 @@ package struct ClusterDiagnosis {
         package var unresolvedTails: [Int32: DescribeClusterResponse.UnresolvedTails] = [:]
         package var featureProblems: [Int32: [DescribeClusterResponse.FeatureProblem]] = [:]
         package var ignoredConfigs: [Int32: [DescribeClusterResponse.IgnoredConfig]] = [:]
+        package var balance: [DescribeBalanceResponse.BalanceFinding] = []
         /// Nil when no quorum leader responded.
         package var quorum: DescribeQuorumResponse.PartitionData?
         package var topics: [String: ClusterView.Topic] = [:]
@@ -45,6 +46,8 @@ package struct ClusterDiagnosis {
         package let code: String
         package let message: String
         package let remedy: String
+        /// If all these nodes are down, that explains the finding.
+        var nodes: Set<Int32> = []
     }
 
     package static let noQuorumRemedy =
@@ -91,11 +94,15 @@ package struct ClusterDiagnosis {
             // Older brokers send no remedy.
             let remedy =
                 problem.remedy.isEmpty
-                ? "See 'Failures' in docs/tiered-storage.md, or run this command with that broker's older binary, which has the remedy."
+                ? "See 'Failures' in docs/operate/tiered-storage.md, or run this command with that broker's older binary, which has the remedy."
                 : problem.remedy
             problems.append(Finding(code: problem.code, message: problem.message, remedy: remedy))
         }
         checkInternalTopics()
+        for item in facts.balance {
+            let finding = Finding(code: item.code, message: item.message, remedy: item.remedy)
+            if item.isProblem { problems.append(finding) } else { notes.append(finding) }
+        }
         notes += IgnoredConfigFinding.findings(of: facts.ignoredConfigs)
         if facts.isQuorumOnly {
             notes.append(
@@ -111,6 +118,22 @@ package struct ClusterDiagnosis {
                         + "the features of level \(facts.supportedMetadataVersion) are off until it is finalized.",
                     remedy: "When every broker runs the new release and no rollback is needed, "
                         + "run 'needletail cluster upgrade --finalize'."))
+        }
+    }
+
+    /// For each of `problems`, the index of the one that causes it. A node that is down is the only cause.
+    package var causes: [Int?] {
+        var roots: [Int32: Int] = [:]
+        for code in ["fenced_broker", "unreachable_broker", "missing_broker", "dead_voter"] {
+            for (index, problem) in problems.enumerated() where problem.code == code {
+                for id in problem.nodes.subtracting(facts.running) where roots[id] == nil {
+                    roots[id] = index
+                }
+            }
+        }
+        return problems.enumerated().map { index, problem in
+            let found = problem.nodes.compactMap { roots[$0] }
+            return found.count == problem.nodes.count && found != [index] ? found.max() : nil
         }
     }
 
@@ -179,7 +202,7 @@ package struct ClusterDiagnosis {
                     "dead_voter", "Voter \(id) does not respond to the quorum leader.",
                     remedy(forRunning: id)
                         ?? "Start \(role) \(id); on a new disk, run \(formatCommand) first. "
-                        + removal(of: id))
+                        + removal(of: id), nodes: [id])
             } else if voter.logEndOffset < quorum.highWatermark,
                 now - voter.lastCaughtUpTimestamp > Self.silentMaxMs
             {
@@ -189,7 +212,8 @@ package struct ClusterDiagnosis {
                     voter.logEndOffset > 0
                         ? "Voter \(id) is at metadata offset \(voter.logEndOffset) of \(quorum.highWatermark)."
                         : "Voter \(id) has not yet confirmed any of the metadata log to the quorum leader.",
-                    "Do not stop another voter until it has caught up. If it does not, check that it runs, and its disk and network."
+                    "Do not stop another voter until it has caught up. If it does not, check that it runs, and its disk and network.",
+                    nodes: [id]
                 )
             }
         }
@@ -208,18 +232,19 @@ package struct ClusterDiagnosis {
         for id in facts.fenced.sorted() {
             add(
                 "fenced_broker", "Broker \(id) is fenced.",
-                remedy(forRunning: id) ?? "Start it, or check its log if it is running. " + removal(of: id))
+                remedy(forRunning: id) ?? "Start it, or check its log if it is running. " + removal(of: id),
+                nodes: [id])
         }
         for (id, reason) in facts.unreachable.sorted(by: { $0.key < $1.key }) {
             add(
                 "unreachable_broker", "Broker \(id) cannot be reached from here: \(reason).",
-                "Check that it is running and that its advertised.listeners are reachable.")
+                "Check that it is running and that its advertised.listeners are reachable.", nodes: [id])
         }
         for id in assigned.subtracting(facts.brokers).sorted() {
             add(
                 "missing_broker", "Broker \(id) is assigned replicas but is not registered.",
                 "Start it if it still has its disk. Otherwise run \(formatCommand) with node.id=\(id) and start it, "
-                    + "or move the replicas with 'needletail cluster drain \(id)'.")
+                    + "or move the replicas with 'needletail cluster drain \(id)'.", nodes: [id])
         }
         for (id, paths) in facts.offlineDirectories.sorted(by: { $0.key < $1.key }) {
             for path in paths {
@@ -309,12 +334,12 @@ package struct ClusterDiagnosis {
         if !down.isEmpty { remedy += "Bring the replicas on \(Self.named(down)) online. " }
         if case let running = running.subtracting(faulty), !running.isEmpty {
             remedy +=
-                "The replicas on running \(Self.named(running)) are behind, or their disk failed or was replaced. "
+                "The replicas on running \(Self.named(running)) are new or behind, or their disk failed or was replaced. "
         }
         add(
             code,
             "\(partitions.count) \(partitions.count == 1 ? "partition is" : "partitions are") \(condition): \(names).",
-            remedy + advice)
+            remedy + advice, nodes: absent)
     }
 
     private static func named(_ brokers: Set<Int32>) -> String {
@@ -322,7 +347,7 @@ package struct ClusterDiagnosis {
         return brokers.count == 1 ? "broker \(ids)" : "brokers \(ids)"
     }
 
-    private mutating func add(_ code: String, _ message: String, _ remedy: String) {
-        problems.append(Finding(code: code, message: message, remedy: remedy))
+    private mutating func add(_ code: String, _ message: String, _ remedy: String, nodes: Set<Int32> = []) {
+        problems.append(Finding(code: code, message: message, remedy: remedy, nodes: nodes))
     }
 }

@@ -37,7 +37,8 @@ enum FaultFinding {
         let caution = fault.isDemoted && fault.cause != "clock" ? " Do not stop another node meanwhile." : ""
         return ClusterDiagnosis.Finding(
             code: "\(fault.cause)_fault", message: "\(node) \(fault.detail).\(effect)",
-            remedy: silence + remedy(for: fault.cause) + caution)
+            remedy: silence + remedy(for: fault.cause) + caution,
+            nodes: fault.cause == "disk" || fault.cause == "clock" ? [] : [fault.nodeId])
     }
 
     private static func remedy(for cause: String) -> String {

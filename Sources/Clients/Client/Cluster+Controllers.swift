@@ -7,9 +7,7 @@ extension Cluster {
     private static let controllerEndpoints: Int8 = 2
 
     var controllersCall: any ClientCall {
-        var request = DescribeClusterRequest()
-        request.endpointType = Self.controllerEndpoints
-        return MessageCall(request, versionMin: 1)
+        return MessageCall(DescribeClusterRequest(endpointType: Self.controllerEndpoints), versionMin: 1)
     }
 
     /// The address of a connected node that turned out to be a controller.
@@ -36,13 +34,9 @@ extension Cluster {
             return unreachable = "the address is a broker's listener, not a controller's; use --bootstrap"
         case let code: return authenticationFailure = "\(ClientError.broker(code, response.errorMessage))"
         }
-        var voters = MetadataResponse()
-        (voters.clusterId, voters.controllerId) = (response.clusterId, response.controllerId)
-        voters.brokers = response.brokers.map { node in
-            var voter = MetadataResponse.MetadataResponseBroker()
-            (voter.nodeId, voter.host, voter.port) = (node.brokerId, node.host, node.port)
-            return voter
-        }
+        let voters = MetadataResponse(
+            brokers: response.brokers.map { .init(nodeId: $0.brokerId, host: $0.host, port: $0.port) },
+            clusterId: response.clusterId, controllerId: response.controllerId)
         view.apply(voters)
         viewAge += 1
         metadata.notBefore = now.adding(milliseconds: settings.backoffMinMs)

@@ -25,21 +25,20 @@ extension Cluster {
             return unreachable = "\(endpoint) is a controller listener; use a broker's address, or --bootstrap-controller"
         }
         metadata.isAsking = true
-        var request = MetadataRequest()
-        request.allowAutoTopicCreation = settings.allowsTopicCreation
+        requestMetadata(from: .any, at: now)
+    }
+
+    mutating func requestMetadata(from target: Target, at now: Instant) {
+        var request = MetadataRequest(allowAutoTopicCreation: settings.allowsTopicCreation)
         if allTopics {
             request.topics = nil
         } else {
-            request.topics = topics.sorted().map { name in
-                var topic = MetadataRequest.MetadataRequestTopic()
-                topic.name = name.text
-                return topic
-            }
+            request.topics = topics.sorted().map { name in .init(name: name.text) }
         }
         let call = MessageCall(request, versionMax: 12) { request, version in
             if version < 4 { request.allowAutoTopicCreation = true }  // Old brokers know no other way.
         }
-        send(call, to: .any, token: Self.metadataToken, at: now)
+        send(call, to: target, token: Self.metadataToken, at: now)
     }
 
     mutating func takeMetadata(
@@ -52,6 +51,7 @@ extension Cluster {
         do throws(WireError) { response = try MetadataResponse(frame, &at, version: version) } catch {
             throw .malformed("Metadata: \(error)")
         }
+        if let broker = owners[link]?.broker { metadata.receivedAt[broker] = now }
         if settings.failsOverEarly, !detector.accepts(isStale: view.isNewer(than: response), from: link, at: now) {
             (metadata.isWanted, metadata.notBefore) = (true, now.adding(milliseconds: settings.backoffMinMs))
             return

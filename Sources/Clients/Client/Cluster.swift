@@ -119,6 +119,7 @@ package struct Cluster: Sendable {
         var isWanted = true
         var isAsking = false
         var notBefore = Instant(nanoseconds: .min)
+        var receivedAt: [BrokerID: Instant] = [:]
         var freshUntil = Instant(nanoseconds: .min)
         var failures = 0
     }

@@ -55,13 +55,10 @@ extension Consumer {
         }
         if settings.detectsTruncation { acceptPositions(of: request, parts) }
         for part in parts where lanes[part.place] != nil && !request.dropped.contains(part.place) {
-            if let lane = lanes[part.place], lane.epochToValidate >= 0, part.divergingOffset ?? -1 >= 0 || part.error == .offsetOutOfRange {
-                // The leader may also have forgotten an old epoch. The session holds it, and is opened again.
-                lanes[part.place]!.lastRead = (lane.fetchEpoch.value, lane.fetchEpoch)
+            if lanes[part.place]!.epochToValidate >= 0, part.diverging?.endOffset ?? -1 >= 0 || part.error == .offsetOutOfRange {
+                // The session holds the epoch.
                 sessions[request.broker]?.reopen()
-                guard let offset = part.divergingOffset, offset >= 0, offset < lane.position else { continue }
-                lanes[part.place]!.position = offset
-                truncations.append((part.place, offset))
+                if part.error == .none, let common = part.diverging { rewind(part.place, to: common) } else { retryWithoutEpoch(part.place) }
             } else if part.error == .none {
                 take(part, &effects)
             } else {
@@ -70,11 +67,36 @@ extension Consumer {
         }
     }
 
+    /// The next response tells an unknown epoch from an offset outside the log. A later leader may know the epoch.
+    private mutating func retryWithoutEpoch(_ place: TopicPartition) {
+        var lane = lanes[place]!
+        (lane.lastRead, lane.refusedBy, lane.isAccepted) = ((lane.epochToValidate, lane.fetchEpoch), lane.fetchEpoch, false)
+        lanes[place] = lane
+    }
+
+    private mutating func rewind(_ place: TopicPartition, to common: FetchedPartition.EpochEnd) {
+        var lane = lanes[place]!
+        readEpochs[place]?.move(to: lane.position)
+        let offset = min(common.endOffset, readEpochs[place]?.firstOffset(after: common.epoch.value) ?? lane.position)
+        readEpochs[place]?.move(to: offset)
+        let earlier = readEpochs[place]?.latest
+        if offset < lane.position { truncations.append((place, offset)) }
+        if earlier == nil, offset > 0, offset < common.endOffset { unverified.append((place, offset)) }
+        if let earlier, earlier < min(common.epoch.value, lane.epochToValidate) {
+            lane.lastRead = (earlier, nil)
+        } else {
+            lane.lastRead = (lane.fetchEpoch.value, lane.fetchEpoch)
+        }
+        lane.position = offset
+        lanes[place] = lane
+    }
+
     /// A position without an epoch takes its leader's. In a session, the response omits the idle partitions.
     private mutating func acceptPositions(of request: Request, _ parts: [Part]) {
-        let refused = request.dropped.union(parts.filter { $0.error != .none || $0.divergingOffset ?? -1 >= 0 }.map(\.place))
+        let refused = request.dropped.union(parts.filter { $0.error != .none || $0.diverging?.endOffset ?? -1 >= 0 }.map(\.place))
         for place in request.places where lanes[place]?.isAccepted == false && !refused.contains(place) {
             var lane = lanes[place]!
+            if lane.refusedBy == lane.fetchEpoch { unverified.append((place, lane.position)) }
             (lane.isAccepted, lane.lastRead) = (true, lane.lastRead ?? (lane.fetchEpoch.value, lane.fetchEpoch))
             lanes[place] = lane
         }
@@ -86,10 +108,11 @@ extension Consumer {
         lane.highWatermark = part.highWatermark
         lane.troubledSince = nil
         let from = lane.position
-        let (end, next, epoch) = wholeBatches(part.records, from: from)
+        var epochs = readEpochs[part.place] ?? ReadEpochs(topicID: lane.topicID)
+        let (end, next, epoch) = wholeBatches(part.records, from: from, &epochs)
         if end > 0 {
             lane.position = next
-            if settings.detectsTruncation { lane.lastRead = (epoch, lane.fetchEpoch) }
+            if settings.detectsTruncation { (lane.lastRead, readEpochs[part.place]) = ((epoch, lane.fetchEpoch), epochs) }
             let bytes = end == part.records.count ? part.records : Array(part.records[..<end])
             chunks.append(
                 FetchedChunk(
@@ -105,7 +128,7 @@ extension Consumer {
     }
 
     /// How many bytes are whole batches, and the offset after the last of them.
-    private func wholeBatches(_ records: [UInt8], from: Offset) -> (end: Int, next: Offset, epoch: Int32) {
+    private func wholeBatches(_ records: [UInt8], from: Offset, _ epochs: inout ReadEpochs) -> (end: Int, next: Offset, epoch: Int32) {
         let span = records.span.bytes
         var end = 0
         var next = from
@@ -113,6 +136,7 @@ extension Consumer {
         while let header = try? BatchHeader(span, at: end), end + header.sizeInBytes <= span.byteCount {
             end += header.sizeInBytes
             epoch = header.partitionLeaderEpoch
+            if settings.detectsTruncation, header.nextOffset > next.value { epochs.add(epoch, from: next, to: Offset(header.nextOffset)) }
             next = max(next, Offset(header.nextOffset))
         }
         return (end, next, epoch)

@@ -81,11 +81,9 @@ extension Consumer {
         }
         var session = sessions[broker] ?? FetchSession()
         if !settings.usesSessions { session.reset() }
-        var request = FetchRequest()
-        request.isolationLevel = isolationLevel
-        request.maxWaitMs = isLongPoll ? settings.maxWaitMs : min(settings.maxWaitMs, Self.shortWaitMs)
-        request.minBytes = settings.minBytes
-        request.maxBytes = settings.fetchBytesMax
+        var request = FetchRequest(
+            maxWaitMs: isLongPoll ? settings.maxWaitMs : min(settings.maxWaitMs, Self.shortWaitMs),
+            minBytes: settings.minBytes, maxBytes: settings.fetchBytesMax, isolationLevel: isolationLevel)
         request.add(wanted, in: &session) { lanes[$0]!.epochToValidate }
         if !settings.usesSessions { request.sessionEpoch = -1 }
         sessions[broker] = session

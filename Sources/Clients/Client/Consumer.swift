@@ -49,7 +49,7 @@ package struct Consumer: Sendable {
         package let highWatermark: Offset
         package let aborted: [FetchedPartition.Aborted]
         package let records: [UInt8]
-        var divergingOffset: Offset?
+        var diverging: FetchedPartition.EpochEnd?
 
         package init(place: TopicPartition, error: ErrorCode, highWatermark: Offset, aborted: [FetchedPartition.Aborted] = [], records: [UInt8]) {
             self.place = place
@@ -73,6 +73,10 @@ package struct Consumer: Sendable {
     package internal(set) var bufferedBytes = 0
     var lanes: [TopicPartition: ConsumerLane] = [:]
     var truncations: [(place: TopicPartition, offset: Offset)] = []
+    /// Positions that are in the log, but whose epochs are not. The records before them may not be those that were read.
+    var unverified: [(place: TopicPartition, offset: Offset)] = []
+    /// Outlives a lane, which a pause or a rebalance replaces.
+    var readEpochs: [TopicPartition: ReadEpochs] = [:]
     var sessions: [BrokerID: FetchSession] = [:]
     var requests: [Int: Request] = [:]
     var lastToken = 0
@@ -87,6 +91,7 @@ package struct Consumer: Sendable {
     package mutating func assign(_ place: TopicPartition, from start: ReadStart, until stop: ReadStop, topicID: TopicID? = nil, leaderEpoch: Int32 = -1) {
         var lane = ConsumerLane(place: place, start: start, stop: stop)
         (lane.topicID, lane.lastRead) = (topicID, leaderEpoch < 0 ? nil : (leaderEpoch, nil))
+        if leaderEpoch < 0 || readEpochs[place]?.topicID != topicID { readEpochs[place] = nil }
         lane.finishIfThere()
         lanes[place] = lane
     }

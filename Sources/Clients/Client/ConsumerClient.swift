@@ -7,6 +7,7 @@ package struct ConsumerClient: ClientMachine, Sendable {
     package var cluster: Cluster
     package var consumer: Consumer
     private var failures: [(place: TopicPartition, error: ClientError)] = []
+    private var leaderCheck: LeaderCheck = LeaderCheck()
     private var wakes: [LinkEffect] = []
 
     package init(cluster: Cluster.Settings, consumer: Consumer.Settings) {
@@ -35,12 +36,17 @@ package struct ConsumerClient: ClientMachine, Sendable {
         consumer.cancelRequests(to: leader)
     }
 
-    package mutating func unassign(_ place: TopicPartition) { consumer.unassign(place) }
+    package mutating func unassign(_ place: TopicPartition) {
+        consumer.unassign(place)
+        leaderCheck.forget(place)
+    }
 
     /// What was read, oldest first. A `woke` event should follow, so that reading goes on.
     package mutating func takeChunks() -> [FetchedChunk] { consumer.takeChunks() }
 
     package mutating func takeTruncations() -> [(place: TopicPartition, offset: Offset)] { exchange(&consumer.truncations, with: []) }
+
+    package mutating func takeUnverified() -> [(place: TopicPartition, offset: Offset)] { exchange(&consumer.unverified, with: []) }
 
     /// Partitions that cannot be read any further.
     package mutating func takeFailures() -> [(place: TopicPartition, error: ClientError)] {
@@ -57,14 +63,14 @@ package struct ConsumerClient: ClientMachine, Sendable {
     package mutating func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
         let before = cluster.viewAge
         if let reply = cluster.receive(frame, on: link, at: now) {
-            advance(event(of: reply, frame), at: now)
+            advance(event(of: reply, frame, at: now), at: now)
         } else if cluster.viewAge != before {
             advance(.woke, at: now)
         }
         return drain(at: now)
     }
 
-    private func event(of reply: Cluster.Reply, _ frame: RawSpan) -> Consumer.Event {
+    private mutating func event(of reply: Cluster.Reply, _ frame: RawSpan, at now: Instant) -> Consumer.Event {
         var at = reply.bodyAt
         do throws(WireError) {
             if reply.apiKey == ListOffsetsRequest.apiKey {
@@ -78,12 +84,28 @@ package struct ConsumerClient: ClientMachine, Sendable {
                     Consumer.Part(
                         place: TopicPartition(topic: name, partition: part.index), error: part.error,
                         highWatermark: part.highWatermark, aborted: part.aborted, records: copy(frame, part.records)))
-                parts[parts.count - 1].divergingOffset = part.diverging?.endOffset
+                parts[parts.count - 1].diverging = part.diverging
             }
-            return .fetched(token: reply.token, head, parts)
+            return .fetched(token: reply.token, head, parts.map { checkLeader(of: $0, at: now) })
         } catch {
             return .requestFailed(token: reply.token, .malformed("\(error)"))
         }
+    }
+
+    /// OFFSET_OUT_OF_RANGE resets a position, so it is retried until the leader is confirmed.
+    private mutating func checkLeader(of part: Consumer.Part, at now: Instant) -> Consumer.Part {
+        // A refused epoch resets nothing: the consumer first asks again without it.
+        guard let epoch = consumer.lanes[part.place]?.fetchEpoch, consumer.lanes[part.place]!.epochToValidate < 0 else { return part }
+        // A log that grows past the position meanwhile has unread records before it.
+        let hasGrown = part.error == .none && leaderCheck.awaitsConfirmation(epoch, of: part.place)
+        guard part.error == .offsetOutOfRange || hasGrown else {
+            if part.error == .none { leaderCheck.forget(part.place) }
+            return part
+        }
+        let isConfirmed = leaderCheck.confirms(epoch, of: part.place, in: &cluster, at: now)
+        return Consumer.Part(
+            place: part.place, error: isConfirmed ? .offsetOutOfRange : .offsetNotAvailable,
+            highWatermark: -1, records: [])
     }
 
     private mutating func advance(_ event: Consumer.Event, at now: Instant) {

@@ -43,6 +43,8 @@ struct ConsumerLane: Sendable {
     var fetchEpoch: LeaderEpoch = .unknown
     /// A leader has accepted a fetch, with or without records.
     var isAccepted: Bool = false
+    /// The leader that has refused the position with its epoch, and is asked without it.
+    var refusedBy: LeaderEpoch?
 
     /// A new leader must confirm that it has the last batch (KIP-320). -1 otherwise.
     var epochToValidate: Int32 { lastRead.flatMap { $0.leader == fetchEpoch ? nil : $0.batch } ?? -1 }

@@ -10,15 +10,11 @@ extension FetchRequest {
         lastFetchedEpoch: Int32 = -1
     ) {
         if topics.last?.topic != place.topic {
-            var topic = FetchTopic()
-            (topic.topic, topic.topicId) = (place.topic, topicID)
-            topics.append(topic)
+            topics.append(FetchTopic(topic: place.topic, topicId: topicID))
         }
-        var partition = FetchPartition()
-        (partition.partition, partition.fetchOffset, partition.partitionMaxBytes) = (
-            place.partition, offset, bytesMax
-        )
-        (partition.currentLeaderEpoch, partition.lastFetchedEpoch) = (leaderEpoch.value, lastFetchedEpoch)
+        let partition = FetchPartition(
+            partition: place.partition, currentLeaderEpoch: leaderEpoch.value, fetchOffset: offset,
+            lastFetchedEpoch: lastFetchedEpoch, partitionMaxBytes: bytesMax)
         topics[topics.count - 1].partitions.append(partition)
     }
 
@@ -36,9 +32,7 @@ extension FetchRequest {
                 leaderEpoch: part.leaderEpoch, lastFetchedEpoch: lastFetchedEpoch(place))
         }
         forgottenTopicsData = forgotten.map { place, topicID in
-            var topic = ForgottenTopic()
-            (topic.topic, topic.topicId, topic.partitions) = (place.topic, topicID, [place.partition])
-            return topic
+            ForgottenTopic(topic: place.topic, topicId: topicID, partitions: [place.partition])
         }
     }
 

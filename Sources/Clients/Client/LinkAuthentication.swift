@@ -23,9 +23,7 @@ struct LinkAuthentication: Sendable {
 
     mutating func begin() -> any ClientCall {
         exchange = SASLClient(login, entropy: entropy)
-        var request = SaslHandshakeRequest()
-        request.mechanism = login.mechanism.rawValue
-        return MessageCall(request, versionMin: 1)
+        return MessageCall(SaslHandshakeRequest(mechanism: login.mechanism.rawValue), versionMin: 1)
     }
 
     /// - Returns: the next request, or nil when the connection is authenticated.
@@ -70,9 +68,7 @@ struct LinkAuthentication: Sendable {
 
     /// Version 1 reports the session's lifetime, and every broker since Kafka 2.2 has it.
     private static func call(_ bytes: [UInt8]) -> any ClientCall {
-        var request = SaslAuthenticateRequest()
-        request.authBytes = bytes
-        return MessageCall(request, versionMin: 1, versionMax: 1)
+        return MessageCall(SaslAuthenticateRequest(authBytes: bytes), versionMin: 1, versionMax: 1)
     }
 
     private static func decode<Response: ResponseMessage>(_ frame: RawSpan, _ bodyAt: Int) throws(ClientError)

@@ -25,11 +25,9 @@ extension ListOffsetsRequest {
         self.init()
         (replicaId, isolationLevel) = (-1, readsCommitted ? 1 : 0)
         topics = places.byTopic.map { name, places in
-            var topic = ListOffsetsTopic()
-            topic.name = name
+            var topic = ListOffsetsTopic(name: name)
             topic.partitions = places.map { place in
-                var partition = ListOffsetsPartition()
-                (partition.partitionIndex, partition.timestamp) = (place.partition, timestamp)
+                var partition = ListOffsetsPartition(partitionIndex: place.partition, timestamp: timestamp)
                 adjust(place, &partition)
                 return partition
             }

@@ -150,7 +150,8 @@ package struct Producer {
         return .accepted
     }
 
-    private mutating func stickyPartition(of name: String, _ topic: ClusterView.Topic, bytes: Int) -> Int32 {
+    /// Chooses the partition of the next record without a key, for an owner that must know it before `append`.
+    package mutating func stickyPartition(of name: String, _ topic: ClusterView.Topic, bytes: Int) -> Int32 {
         defer { partitioner.count(bytes) }
         if let number = partitioner.current(of: name, topic) {
             let index = lane(of: TopicPartition(topic: name, partition: number))

@@ -102,9 +102,7 @@ package struct ProducerClient: ClientMachine {
             case .initProducerID where producer.settings.transaction != nil:
                 advance(.producerIDRefused(.broker(.invalidProducerEpoch, "the transaction has failed or timed out, or the producer was fenced")), at: now)
             case .initProducerID:
-                var request = InitProducerIdRequest()
-                request.transactionalId = nil
-                request.transactionTimeoutMs = .max
+                let request = InitProducerIdRequest(transactionalId: nil, transactionTimeoutMs: .max)
                 cluster.send(
                     MessageCall(request, versionMax: 4), to: .any, token: Self.identityToken, at: now)
             case .produce(let call, let broker, let token):

@@ -35,6 +35,9 @@ package enum SessionError: Error, Equatable {
 
     static let moved: SessionError = .conflict(
         "a partition with uncommitted records has moved to another member")
+    static let unknownTopic: SessionError = .conflict(
+        "a topic's offsets were not committed, because it was deleted or the coordinator does not know it yet"
+    )
 }
 
 extension Cluster {

@@ -12,7 +12,9 @@ package enum SessionWarning: Sendable {
     case topicRecreated(String)
     case truncated(TopicPartition, offset: Int64)
     case offsetGone(TopicPartition, offset: Int64)
+    case positionUnverified(TopicPartition, offset: Int64)
     case membershipExpired, memberRemoved, readerStuck
+    case seekNotCommitted(TopicPartition)
     case commitRefused(SessionError)
     case lastCommitFailed(SessionError)
     case sessionExpired

@@ -10,21 +10,26 @@ package struct StatusSurvey {
     /// The client may not describe the cluster.
     package struct Denied: Error { package let code: ErrorCode }
 
+    /// `stop` needs the minimum ISR of every topic, and nothing about disks or placement.
+    package enum Purpose { case status, stop }
+
     /// Without a quorum, as the broker knew it last.
     package var controller: Int32 { facts.quorum?.leaderId ?? describedController }
     private let describedController: Int32
     package private(set) var facts = ClusterDiagnosis.Facts()
+    /// For `stop`: the topics that Metadata has omitted, as it does without permission to describe them.
+    private(set) var hiddenTopics: Set<String> = []
     private let session: any SurveyConnection
 
     /// Longer than an election takes.
-    private static let quorumMs: Int64 = 3000
+    static let quorumMs: Int64 = 3000
     private static let healthMs: Int64 = 1500
     private static let factorProperties = [
         TopicName.consumerOffsets: "offsets.topic.replication.factor",
         TopicName.transactionState: "transaction.state.log.replication.factor",
     ]
 
-    package init(_ session: any SurveyConnection) throws {
+    package init(_ session: any SurveyConnection, for purpose: Purpose = .status) throws {
         self.session = session
         let health = try Self.readHealth(session)
         let view = try session.refresh(topics: nil)
@@ -41,7 +46,7 @@ package struct StatusSurvey {
         facts.featureProblems = health.mapValues(\.featureProblems)
         facts.ignoredConfigs = health.mapValues(\.ignoredConfigs)
         facts.unresolvedTails = health.mapValues(\.unresolvedTails)
-        if !facts.isQuorumOnly { try readBrokers(versions) }
+        if !facts.isQuorumOnly { try readBrokers(versions, for: purpose) }
         facts.quorum = try session.describeQuorum(withinMs: Self.quorumMs)?.partition
     }
 
@@ -54,8 +59,7 @@ package struct StatusSurvey {
             !node.isFenced || cluster.brokers.count { ($0.host, $0.port) == (node.host, node.port) } == 1
         }
         session.addUnlisted(nodes)
-        var request = DescribeClusterRequest()
-        (request.includeStatistics, request.endpointType) = (true, cluster.endpointType)
+        let request = DescribeClusterRequest(endpointType: cluster.endpointType, includeStatistics: true)
         let results = try session.callEach(
             request, to: nodes.map { .broker(BrokerID($0.brokerId)) }, withinMs: healthMs)
         var responses: [Int32: DescribeClusterResponse] = [:]
@@ -68,14 +72,23 @@ package struct StatusSurvey {
         return responses
     }
 
-    private mutating func readBrokers(_ versions: VersionSurvey) throws {
+    private mutating func readBrokers(_ versions: VersionSurvey, for purpose: Purpose) throws {
         facts.brokers = versions.cluster.brokers.map(\.brokerId)
         facts.fenced = versions.cluster.brokers.filter(\.isFenced).map(\.brokerId)
         facts.unreachable = versions.unreachable
         let responding = versions.supported.keys.sorted()
+        if purpose == .stop {
+            try readMinInSync(of: facts.topics.keys.sorted())
+            return try readHiddenTopics(on: responding)
+        }
         try readMinInSync()
         if let id = responding.contains(controller) ? controller : responding.first {
             try readInternalFactors(from: id)
+            // Kafka and older releases do not have this API.
+            let results = try session.callEach(
+                DescribeBalanceRequest(includeFindings: true), to: [.broker(BrokerID(id))],
+                withinMs: Self.healthMs)
+            if case .success(let response) = results[0] { facts.balance = response.findings }
         }
         try readDirectories(of: responding)
         let offline: Set<TopicPartition> = try session.offlineSoleReplicas(
@@ -89,12 +102,26 @@ package struct StatusSurvey {
         let degraded = facts.topics.filter {
             $0.value.partitions.contains { $0.isr.count < $0.replicas.count }
         }
-        if degraded.isEmpty { return }
-        let request = AdminRequests.describeTopicConfigs(
-            degraded.keys.sorted(), keys: ["min.insync.replicas"])
-        for result in try session.call(request, to: .any).results {
-            facts.minInSync[result.resourceName] = result.configs.first?.value.flatMap { Int($0) }
+        try readMinInSync(of: degraded.keys.sorted())
+    }
+
+    private mutating func readMinInSync(of topics: [String]) throws {
+        for names in topics.chunks(of: 1000) {
+            let request = AdminRequests.describeTopicConfigs(names, keys: ["min.insync.replicas"])
+            for result in try session.call(request, to: .any).results {
+                // A session's view keeps the topics that were deleted since its first refresh.
+                if ErrorCode.of(result.errorCode) == .unknownTopicOrPartition {
+                    facts.topics[result.resourceName] = nil
+                }
+                facts.minInSync[result.resourceName] = result.configs.first?.value.flatMap { Int($0) }
+            }
         }
+    }
+
+    private mutating func readHiddenTopics(on brokers: [Int32]) throws {
+        let responses = try call(AdminRequests.describeLogDirs(of: nil), on: brokers)
+        hiddenTopics = Set(responses.values.flatMap(\.results).flatMap(\.topics).map(\.name)).subtracting(
+            facts.topics.keys)
     }
 
     private mutating func readInternalFactors(from id: Int32) throws {

@@ -22,8 +22,7 @@ package struct VersionSurvey {
 
     package init(_ session: any SurveyConnection) throws {
         cluster = try session.describeNodes()
-        var request = ApiVersionsRequest()
-        (request.clientSoftwareName, request.clientSoftwareVersion) = ("needletail", "1")
+        let request = ApiVersionsRequest(clientSoftwareName: "needletail", clientSoftwareVersion: "1")
         var levels = [Self.level(in: try session.call(request, to: .any))]
         let running = cluster.brokers.filter { !$0.isFenced }.map(\.brokerId)
         let results = try session.callEach(

@@ -1,3 +1,4 @@
+import JSONValues
 package import SchemaModel
 import Schemas
 
@@ -15,6 +16,12 @@ package struct FieldEncoder {
                 description: "Subject '\(schema.subject)' is not Protobuf, so it has no message types.")
         }
         guard let id = schema.id else { throw RegistryFailure.invalid("it has no id") }
+        if ["domainRules", "encodingRules"].contains(where: {
+            schema.json["ruleSet"]?[$0]?.items.isEmpty == false
+        }) {
+            registry.warn(
+                "The rules of schema \(id) are not run. If they encrypt or transform data, use a serializer.")
+        }
         prefix = [0] + withUnsafeBytes(of: id.bigEndian, Array.init)
         (parsed, self.message) = (try registry.parse(schema.source, of: schema.subject).schema, message)
     }

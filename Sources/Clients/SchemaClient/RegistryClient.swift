@@ -27,7 +27,7 @@ package struct RegistryClient {
     private let connection: any AdminConnection
     /// If false, a read waits for a broker that is up to date.
     package var acceptsStale: Bool = true
-    private let warn: (String) -> Void
+    let warn: (String) -> Void
 
     package init(_ connection: any AdminConnection, warn: @escaping (String) -> Void = { _ in }) {
         (self.connection, self.warn) = (connection, warn)
@@ -41,11 +41,7 @@ package struct RegistryClient {
     ) throws -> JSON {
         var request = SchemaRegistryRequest()
         (request.method, request.path, request.body) = (method, path, body.map(JSON.encode) ?? [])
-        request.parameters = query.map { name, value in
-            var parameter = SchemaRegistryRequest.Parameter()
-            (parameter.name, parameter.value) = (name, value)
-            return parameter
-        }
+        request.parameters = query.map { name, value in .init(name: name, value: value) }
         if method == "DELETE" { return try sendToServingBroker(request) }
         var outage: RegistryFailure?
         do {
@@ -107,8 +103,7 @@ package struct RegistryClient {
 
     /// Whether every running broker skips ids by itself after a promotion. Those that do have this route.
     package func leavesIDGaps() throws -> Bool {
-        var request = SchemaRegistryRequest()
-        (request.method, request.path) = ("GET", ["needletail", "ids"])
+        let request = SchemaRegistryRequest(method: "GET", path: ["needletail", "ids"])
         return try connection.runningBrokers.allSatisfy { broker in
             do { _ = try send(request, to: .broker(broker)) } catch let failure as RegistryFailure {
                 return failure.isOff

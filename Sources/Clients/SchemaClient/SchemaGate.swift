@@ -38,7 +38,7 @@ package final class SchemaGate {
 
     /// The ids of all contexts; none without a built-in registry.
     /// - Parameter marks: their values' ids are looked up singly if the brokers are too old to list them.
-    package func targetIDs(orAmong marks: Set<SchemaMark> = []) throws -> Set<Int32> {
+    package func targetIDs(orAmong marks: some Sequence<SchemaMark>) throws -> Set<Int32> {
         do {
             return Set(try transfer.target.send("GET", ["needletail", "ids"]).items.compactMap(\.int32))
         } catch let failure as RegistryFailure {
@@ -93,12 +93,25 @@ package final class SchemaGate {
     private func copy(_ mark: SchemaMark, in chunk: FetchedChunk, of topic: String) throws {
         do {
             try transfer.copy(transfer.source.versions(of: topic, tags: [mark.tag]), validateOnly: false)
+            try requireGUID(mark.tag)
             admitted[topic, default: []].insert(mark)
         } catch let failure as SchemaTransfer.Failure {
             let readers = transfer.source.readers(of: mark.tag, cache)
             if try isReadable(mark, in: chunk, of: topic, by: readers) {
                 throw failure
             }
+        }
+    }
+
+    /// The target may have the same schema and id in another layout, which has another GUID.
+    private func requireGUID(_ tag: SchemaTag) throws {
+        guard case .guid = tag else { return }
+        do { _ = try transfer.target.schema(tag, near: "") } catch let failure as RegistryFailure {
+            if failure.isTemporary { throw ClientError.unreachable(failure.description) }
+            guard failure.code == 40403 else { return }
+            throw SchemaTransfer.Failure.refused(
+                "the target has the schema \(tag) with another GUID; import the source's exact text under a free id"
+            )
         }
     }
 

@@ -19,7 +19,8 @@ package final class SchemaTransfer {
     private var export: RegistryExport?
     /// Of the source's records.
     private(set) var loadedCount: Int = 0
-    private var copied: Set<ExactText> = []
+    /// The versions' names, by key.
+    private var copied: [ExactText: ExactText] = [:]
 
     /// - Parameter keepsLatest: versions of a subject that exists are added as soft-deleted.
     package init(to connection: any AdminConnection, keepsLatest: Bool = false) {
@@ -47,14 +48,47 @@ package final class SchemaTransfer {
     /// Changes nothing unless all can be copied.
     /// - Throws: `Failure`, or an error of the connection.
     package func copy(_ versions: [RegistryExport.Version], validateOnly: Bool) throws {
-        let open = versions.filter { !copied.contains($0.key) }
+        let open = versions.filter { copied[$0.key] == nil }
         let hidden = try open.map { version in
             let exists = try send(version, isHidden: keepsLatest, validateOnly: true)["subjectExists"]?.isTrue
             return keepsLatest && exists != false
         }
         for (version, isHidden) in zip(open, hidden) where !validateOnly {
             _ = try send(version, isHidden: isHidden, validateOnly: false)
-            copied.insert(version.key)
+            copied[version.key] = version.name.exact
+        }
+    }
+
+    /// How the completely copied subjects differ for producers. A copy never deletes or replaces a version of the target.
+    package func differences() throws -> [String] {
+        let names = Set(copied.values)
+        let subjects = Dictionary(grouping: source.allVersions) { ($0.body["subject"]?.string ?? "").exact }
+        return try subjects.sorted { $0.key < $1.key }.compactMap { subject, versions in
+            guard versions.allSatisfy({ names.contains($0.name.exact) }) else { return nil }
+            let expected = versions.map(\.body).filter { $0["deleted"]?.isTrue != true }
+                .sorted { $0["version"]?.int32 ?? 0 < $1["version"]?.int32 ?? 0 }.compactMap {
+                    $0["id"]?.int32
+                }
+            let found = try liveIDs(of: subject.text)
+            // The target may have registered a successor, with an id after the source's.
+            if Set(expected).isSubset(of: found),
+                found.last == expected.last || found.last ?? 0 > versions[0].maxID
+            {
+                return nil
+            }
+            return
+                "the versions of subject '\(subject)' have the ids \(expected) on the source, but \(found) on the target"
+        }
+    }
+
+    private func liveIDs(of subject: String) throws -> [Int32] {
+        do {
+            return try target.versions(of: subject).compactMap {
+                try target.schema(of: subject, version: $0).id
+            }
+        } catch let failure as RegistryFailure {
+            if failure.status == 404 { return [] }
+            throw ClientError.unreachable(failure.description)
         }
     }
 

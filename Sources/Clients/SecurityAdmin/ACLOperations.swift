@@ -36,14 +36,12 @@ package struct ACLOperations {
     {
         var found: Set<ACLBinding> = []
         for filter in filters {
-            var request = DescribeAclsRequest()
-            request.resourceTypeFilter = filter.resourceType?.rawValue ?? Self.anyCode
-            request.resourceNameFilter = filter.resourceName?.text
-            request.patternTypeFilter = filter.pattern.rawValue
-            request.principalFilter = filter.principal?.text
-            request.hostFilter = filter.host?.text
-            request.operation = filter.operation?.rawValue ?? Self.anyCode
-            request.permissionType = filter.permission?.rawValue ?? Self.anyCode
+            let request = DescribeAclsRequest(
+                resourceTypeFilter: filter.resourceType?.rawValue ?? Self.anyCode,
+                resourceNameFilter: filter.resourceName?.text, patternTypeFilter: filter.pattern.rawValue,
+                principalFilter: filter.principal?.text, hostFilter: filter.host?.text,
+                operation: filter.operation?.rawValue ?? Self.anyCode,
+                permissionType: filter.permission?.rawValue ?? Self.anyCode)
             let response = try connection.call(request, versionMin: 1)
             if ErrorCode.of(response.errorCode) == .securityDisabled { return nil }
             try ClientError.check(response.errorCode, response.errorMessage)
@@ -63,18 +61,14 @@ package struct ACLOperations {
     }
 
     package func create(_ bindings: [ACLBinding]) throws -> Outcome {
-        var request = CreateAclsRequest()
-        request.creations = bindings.map { binding in
-            var creation = CreateAclsRequest.AclCreation()
-            creation.resourceType = binding.resourceType.rawValue
-            creation.resourceName = binding.resourceName.text
-            creation.resourcePatternType = binding.patternType.rawValue
-            creation.principal = binding.principal.text
-            creation.host = binding.host
-            creation.operation = binding.operation.rawValue
-            creation.permissionType = binding.permission.rawValue
-            return creation
-        }
+        let request = CreateAclsRequest(
+            creations: bindings.map { binding in
+                .init(
+                    resourceType: binding.resourceType.rawValue, resourceName: binding.resourceName.text,
+                    resourcePatternType: binding.patternType.rawValue, principal: binding.principal.text,
+                    host: binding.host, operation: binding.operation.rawValue,
+                    permissionType: binding.permission.rawValue)
+            })
         let response = try connection.call(request, versionMin: 1)
         var outcome = Outcome()
         for (binding, result) in zip(bindings, response.results) {
@@ -88,18 +82,15 @@ package struct ACLOperations {
     }
 
     package func delete(_ filters: [ACLFilter]) throws -> Outcome {
-        var request = DeleteAclsRequest()
-        request.filters = filters.map { filter in
-            var deletion = DeleteAclsRequest.DeleteAclsFilter()
-            deletion.resourceTypeFilter = filter.resourceType?.rawValue ?? Self.anyCode
-            deletion.resourceNameFilter = filter.resourceName?.text
-            deletion.patternTypeFilter = filter.pattern.rawValue
-            deletion.principalFilter = filter.principal?.text
-            deletion.hostFilter = filter.host?.text
-            deletion.operation = filter.operation?.rawValue ?? Self.anyCode
-            deletion.permissionType = filter.permission?.rawValue ?? Self.anyCode
-            return deletion
-        }
+        let request = DeleteAclsRequest(
+            filters: filters.map { filter in
+                .init(
+                    resourceTypeFilter: filter.resourceType?.rawValue ?? Self.anyCode,
+                    resourceNameFilter: filter.resourceName?.text, patternTypeFilter: filter.pattern.rawValue,
+                    principalFilter: filter.principal?.text, hostFilter: filter.host?.text,
+                    operation: filter.operation?.rawValue ?? Self.anyCode,
+                    permissionType: filter.permission?.rawValue ?? Self.anyCode)
+            })
         let lostBefore = connection.lostRequestCount
         let response = try connection.call(request, versionMin: 1)
         var removed: Set<ACLBinding> = []

@@ -16,11 +16,9 @@ package struct QuotaOperations {
     package func entries(_ entity: QuotaEntity, exactly: Bool) throws -> [DescribeClientQuotasResponse
         .EntryData]
     {
-        var request = DescribeClientQuotasRequest()
-        request.strict = exactly
+        var request = DescribeClientQuotasRequest(strict: exactly)
         request.components = entity.components.map { type, name in
-            var component = DescribeClientQuotasRequest.ComponentData()
-            component.entityType = type
+            var component = DescribeClientQuotasRequest.ComponentData(entityType: type)
             // 0 matches the name, and 1 the default.
             component.matchType = name == nil ? 1 : 0
             component.match = name
@@ -56,19 +54,10 @@ package struct QuotaOperations {
     }
 
     package func alter(_ entity: [(type: String, name: String?)], to values: [(String, Double?)]) throws {
-        var entry = AlterClientQuotasRequest.EntryData()
-        entry.entity = entity.map { type, name in
-            var component = AlterClientQuotasRequest.EntityData()
-            (component.entityType, component.entityName) = (type, name)
-            return component
-        }
-        entry.ops = values.map { key, value in
-            var change = AlterClientQuotasRequest.OpData()
-            (change.key, change.value, change.remove) = (key, value ?? 0, value == nil)
-            return change
-        }
-        var request = AlterClientQuotasRequest()
-        request.entries = [entry]
+        let entry = AlterClientQuotasRequest.EntryData(
+            entity: entity.map { type, name in .init(entityType: type, entityName: name) },
+            ops: values.map { key, value in .init(key: key, value: value ?? 0, remove: value == nil) })
+        let request = AlterClientQuotasRequest(entries: [entry])
         for result in try connection.call(request).entries {
             try ClientError.check(result.errorCode, result.errorMessage)
         }

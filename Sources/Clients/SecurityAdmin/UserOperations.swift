@@ -18,32 +18,25 @@ package struct UserOperations {
 
     /// Empty if the user does not exist.
     package func describe(_ name: String) throws -> Iterations {
-        var user = DescribeUserScramCredentialsRequest.UserName()
-        user.name = name
+        let user = DescribeUserScramCredentialsRequest.UserName(name: name)
         return try describe(users: [user]).first?.credentials ?? [:]
     }
 
     package func upsert(_ name: String, _ mechanism: ScramMechanism, _ password: String, iterations: Int32)
         throws
     {
-        var upsertion = AlterUserScramCredentialsRequest.ScramCredentialUpsertion()
-        upsertion.name = name
-        upsertion.mechanism = mechanism.rawValue
-        upsertion.iterations = iterations
-        upsertion.salt = Entropy.system.bytes(ScramMechanism.saltLength)
+        var upsertion = AlterUserScramCredentialsRequest.ScramCredentialUpsertion(
+            name: name, mechanism: mechanism.rawValue, iterations: iterations,
+            salt: Entropy.system.bytes(ScramMechanism.saltLength))
         upsertion.saltedPassword = mechanism.saltedPassword(
             password, salt: upsertion.salt, iterations: iterations)
-        var request = AlterUserScramCredentialsRequest()
-        request.upsertions = [upsertion]
-        try send(request)
+        try send(AlterUserScramCredentialsRequest(upsertions: [upsertion]))
     }
 
     package func delete(_ name: String, _ mechanism: ScramMechanism) throws {
-        var deletion = AlterUserScramCredentialsRequest.ScramCredentialDeletion()
-        (deletion.name, deletion.mechanism) = (name, mechanism.rawValue)
-        var request = AlterUserScramCredentialsRequest()
-        request.deletions = [deletion]
-        try send(request)
+        let deletion = AlterUserScramCredentialsRequest.ScramCredentialDeletion(
+            name: name, mechanism: mechanism.rawValue)
+        try send(AlterUserScramCredentialsRequest(deletions: [deletion]))
     }
 
     private func send(_ request: AlterUserScramCredentialsRequest) throws {
@@ -55,9 +48,7 @@ package struct UserOperations {
     private func describe(users: [DescribeUserScramCredentialsRequest.UserName]?) throws
         -> [(name: String, credentials: Iterations)]
     {
-        var request = DescribeUserScramCredentialsRequest()
-        request.users = users
-        let response = try connection.call(request)
+        let response = try connection.call(DescribeUserScramCredentialsRequest(users: users))
         try ClientError.check(response.errorCode, response.errorMessage)
         var found: [(name: String, credentials: Iterations)] = []
         for result in response.results where ErrorCode.of(result.errorCode) != .resourceNotFound {

@@ -23,7 +23,11 @@ extension Controller {
         }
         try checkDirectories(of: new)
         try checkFeatures(of: new)
-        if new.isControllerOnly { return try registerController(new) }
+        let unlisted = image.node(new.id).map { NodeRetirement(image: image).noteDirectories(of: $0, except: new.directories) } ?? []
+        if new.isControllerOnly {
+            let decision = try registerController(new)
+            return MetadataDecision(records: unlisted + decision.records, reply: decision.reply)
+        }
         let old = image.brokers[new.id]
         let isSameProcess = old?.incarnation == new.incarnation
         let isRetry = isSameProcess && (new.epoch == nil || new.epoch == old?.epoch)
@@ -51,11 +55,11 @@ extension Controller {
             settlePartitions(on: new.id, in: &draft, restartedUnclean: isUnclean) { state in
                 // A sole replica may have lost records while it was stopped. Only a new leader epoch lets readers
                 // tell the new records from those that had the same offsets (KIP-320).
-                isUnclean || new.startsFenced || !holds(registration, state) || !isSameProcess && state.replicas.count == 1
+                isUnclean || new.startsFenced || !holds(registration, state) || !isSameProcess && state.hasSoleCopy(on: new.id)
             }
         }
         return MetadataDecision(
-            records: draft.records, reply: .brokerRegistered(epoch: registration.epoch), isAtomic: false)
+            records: unlisted + draft.records, reply: .brokerRegistered(epoch: registration.epoch), isAtomic: false)
     }
 
     func fenceBroker(_ id: BrokerID, _ epoch: Int64) throws(MetadataError) -> MetadataDecision {
@@ -93,12 +97,14 @@ extension Controller {
     }
 
     func unregisterBroker(_ id: BrokerID) throws(MetadataError) -> MetadataDecision {
-        if image.controllers[id] != nil { return MetadataDecision(records: [.controllerUnregistered(id)], reply: .done) }
+        let leftovers = image.node(id).map(NodeRetirement(image: image).retire) ?? []
+        if image.controllers[id] != nil { return MetadataDecision(records: leftovers + [.controllerUnregistered(id)], reply: .done) }
         guard let old = image.brokers[id] else {
             throw MetadataError(.brokerIdNotRegistered, "Broker ID \(id) is not currently registered")
         }
         var draft = Draft(image)
         fence(old, in: &draft)
+        for record in leftovers { draft.add(record) }
         draft.conclude(with: .brokerUnregistered(id, epoch: old.epoch))
         return MetadataDecision(records: draft.records, reply: .done, isAtomic: false)
     }
@@ -113,6 +119,7 @@ extension Controller {
         if left != old.directories {
             // An empty list would stand for a broker that tells nothing of its directories.
             let directories = left.isEmpty ? [ReplicaDirectory.lost] : left
+            for record in NodeRetirement(image: image).noteDirectories(of: old, except: left) { draft.add(record) }
             draft.add(.brokerDirectoriesChanged(id, epoch: epoch, directories: directories))
             settlePartitions(on: id, in: &draft) { state in
                 state.directory(on: id).map(failed.contains) == true

@@ -53,6 +53,7 @@ extension Controller {
                 throw MetadataError(.invalidConfig, error.message)
             }
         }
+        if values[TopicProperties.deletionProtection.name] != nil { try image.require(.balancing) }
         if values[TopicProperties.internalSegmentBytes.name] != nil { try image.require(.streamsGroups) }
         if values[TopicProperties.remoteStorageDownload.name] != nil { try image.require(.retainedPoints) }
         let lags = [TopicProperties.minCompactionLagMs, TopicProperties.maxCompactionLagMs]

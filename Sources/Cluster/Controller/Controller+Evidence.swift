@@ -46,19 +46,25 @@ extension Controller {
     func winner(of key: TopicIDPartition, _ state: PartitionState, _ rules: ElectionRules) -> EvidenceElection
         .Winner?
     {
-        EvidenceElection(state, evidence.entries(of: key, state, in: image), rules, in: image).winner
+        let reports = evidence.entries(of: key, state, in: image)
+        // Without the reassignment, the partition would wait for its replicas. The election of a partial copy would
+        // instead complete the move, and delete them.
+        guard rules.allowsEmptied || reports.contains(where: { !state.isUnfilled($0.broker) }) else {
+            return nil
+        }
+        return EvidenceElection(state, reports, rules, in: image).winner
     }
 
-    /// The broker has durably written its epoch into these directories.
+    /// The broker has durably written `storageEpoch` into these directories.
     func recordStorageEpoch(
-        _ id: BrokerID, _ epoch: Int64, _ directories: [UUID128]
+        _ id: BrokerID, _ epoch: Int64, _ directories: [UUID128], _ storageEpoch: Int64
     ) throws(MetadataError) -> MetadataDecision {
         if image.controllers[id]?.epoch != epoch { _ = try registered(id, epoch) }
         try image.require(.verifiedStorage)
         // A separate `metadata.log.dir` is not part of the registration, because it holds no replicas.
         let others = image.nodesByID.filter { $0.id != id }.flatMap(\.directories)
-        let changed = directories.filter { !others.contains($0) && image.storageEpochs[$0] != epoch }
+        let changed = directories.filter { !others.contains($0) && image.storageEpochs[$0] != storageEpoch }
         return MetadataDecision(
-            records: changed.map { .storageEpochSet(directory: $0, epoch: epoch) }, reply: .done)
+            records: changed.map { .storageEpochSet(directory: $0, epoch: storageEpoch) }, reply: .done)
     }
 }

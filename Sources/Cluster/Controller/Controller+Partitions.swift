@@ -124,7 +124,7 @@ extension Controller {
     var placeableBrokers: [BrokerRegistration] { image.brokersByID.filter { !isCordoned($0) } }
 
     /// None of its directories is to get new replicas. Their names the broker alone knows: here they are counted.
-    private func isCordoned(_ broker: BrokerRegistration) -> Bool {
+    func isCordoned(_ broker: BrokerRegistration) -> Bool {
         guard let value = image.config(.broker(broker.id))[LogProperties.cordonedLogDirs.name] else { return broker.features.contains(.staticCordon) }
         let cordoned = ConfigDefinition.list(value)
         return cordoned.contains("*") || !cordoned.isEmpty && cordoned.count >= broker.directories.count

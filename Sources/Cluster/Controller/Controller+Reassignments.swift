@@ -21,7 +21,7 @@ extension Controller {
         return MetadataDecision(records: draft.records, reply: .partitionsAnswered(results), isAtomic: false)
     }
 
-    private func reassign(
+    func reassign(
         _ move: Reassignment, _ allowsFactorChange: Bool, _ rules: inout RulesByTopic, in draft: inout Draft
     ) throws(MetadataError) {
         guard let topic = draft.image.topicIDs[move.topic] else {
@@ -69,13 +69,13 @@ extension Controller {
     // MARK: - Elections
 
     /// - Parameter partitions: nil: all that need it.
-    func electLeaders(_ partitions: [PartitionName]?, unclean: Bool) -> MetadataDecision {
+    func electLeaders(_ partitions: [TopicPartition]?, unclean: Bool) -> MetadataDecision {
         var draft = Draft(image)
         var rules = RulesByTopic(configs, restartedUnclean: nil)
         var results: [PartitionAnswer] = []
         let asked = partitions ?? image.topicsByName.flatMap { topic in
             image.partitions.states(of: topic.id).enumerated().compactMap { index, state in
-                state.needsElection(unclean: unclean) ? PartitionName(topic: topic.name, partition: Int32(index)) : nil
+                state.needsElection(unclean: unclean) ? TopicPartition(topic: topic.name, partition: Int32(index)) : nil
             }
         }
         for name in asked {
@@ -90,8 +90,8 @@ extension Controller {
         return MetadataDecision(records: draft.records, reply: .partitionsAnswered(results), isAtomic: false)
     }
 
-    private func elect(
-        _ name: PartitionName, _ unclean: Bool, _ rules: inout RulesByTopic, in draft: inout Draft
+    func elect(
+        _ name: TopicPartition, _ unclean: Bool, _ rules: inout RulesByTopic, in draft: inout Draft
     ) throws(MetadataError) {
         guard let topic = draft.image.topicIDs[name.topic] else {
             throw MetadataError(.unknownTopicOrPartition, "No such topic as \(TopicName.shown(name.topic))")

@@ -109,7 +109,7 @@ extension Controller {
             if !broker.holdsReplicas(in: assignment.directory) || isWiped(state.directories[place], of: broker) {
                 isr.removeAll { $0 == id }
             }
-            let beginsAnew = isWiped(state.directories[place], of: broker) && state.replicas.count > 1
+            let beginsAnew = isWiped(state.directories[place], of: broker) && !state.hasSoleCopy(on: id)
             if beginsAnew {
                 // Until somebody leads it must not be taken for one of those that have something. One that was only in doubt has much.
                 if broker.has(assignment.directory), state.directories[place] != ReplicaDirectory.lost { next.directories[place] = ReplicaDirectory.emptied }

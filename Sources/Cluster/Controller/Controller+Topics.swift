@@ -220,6 +220,11 @@ extension Controller {
                 result.error = MetadataError(.unknownTopicId, "This server does not host this topic ID.")
             }
         }
+        let protection = TopicProperties.deletionProtection
+        if result.error == nil, let name = result.name, configs[protection, of: .topic(name)] == true {
+            result.error = MetadataError(
+                .policyViolation, "The topic is protected from deletion. Remove its config \(protection.name) first.")
+        }
         if result.error == nil { draft.add(.topicDeleted(result.id)) }
         return result
     }

@@ -117,8 +117,10 @@ package struct Controller: Sendable {
                 reassignPartitions(moves, allowsFactorChange: allowsFactorChange)
             case .electLeaders(let partitions, let unclean): electLeaders(partitions, unclean: unclean)
             case .reportLogs(let id, let epoch, let reports): try reportLogs(id, epoch, reports)
-            case .recordStorageEpoch(let id, let epoch, let directories): try recordStorageEpoch(id, epoch, directories)
+            case .recordStorageEpoch(let id, let epoch, let directories): try recordStorageEpoch(id, epoch, directories, epoch)
+            case .advanceStorageEpoch(let id, let epoch, let directories, let next): try recordStorageEpoch(id, epoch, directories, next)
             case .security(let command): try SecurityController(configs: configs).decide(command, at: now)
+            case .balancer(let command): MetadataDecision(records: try BalancerController(controller: self).decide(command), reply: .done)
             case .remote(let command): MetadataDecision(records: try RemoteController(controller: self).decide(command, at: now), reply: .done)
             }
         if decision.isAtomic, decision.records.count > Self.recordsPerBatchMax {

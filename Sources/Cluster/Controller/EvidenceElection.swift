@@ -111,7 +111,16 @@ struct EvidenceElection {
     }
 
     private func mostComplete(_ entries: [Entry]) -> Entry? {
-        entries.first.map { first in entries.dropFirst().reduce(first) { isBetter($1, than: $0) ? $1 : $0 } }
+        entries.first.map { first in
+            entries.dropFirst().reduce(first) {
+                isBetter($1, than: $0) || startsEarlier($1.log, than: $0.log) ? $1 : $0
+            }
+        }
+    }
+
+    /// Breaks a tie. Without the bucket, followers delete the records before their leader's start.
+    private func startsEarlier(_ a: LogReport, than b: LogReport) -> Bool {
+        a.start < b.start && a.end == b.end && a.commonEnd(with: b) == a.end
     }
 
     /// The last epoch alone cannot decide between diverged logs: a leader can commit records of older epochs

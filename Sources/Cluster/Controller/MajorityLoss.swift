@@ -18,6 +18,9 @@ package struct MajorityLoss {
     @_optimize(none)
     package init(_ old: ClusterImage, lost: [BrokerID]) {
         image = old
+        for node in lost.compactMap(old.node) {
+            for record in NodeRetirement(image: image).noteDirectories(of: node) { image.apply(record) }
+        }
         for broker in old.brokersByID {
             let (id, epoch) = (broker.id, broker.epoch)
             image.apply(

@@ -14,20 +14,15 @@ package enum CoordinationProperties {
     package static let juteMaxbuffer: Setting<Int> = .init(
         "zookeeper.jute.maxbuffer", 1_048_575, in: .range(1024, 16_777_216),
         "Maximum size of a ZooKeeper request in bytes, which also limits znode data.")
-    package static let extendedTypesEnabled: Setting<Bool> = .init(
-        "zookeeper.extendedTypesEnabled", true, "Allow TTL znodes. ZooKeeper's default is false.")
     package static let enforceQuota: Setting<Bool> = .init(
         "zookeeper.enforceQuota", true,
         "Reject writes that exceed a hard quota. ZooKeeper's default is false.")
     package static let znodeContainerCheckIntervalMs: Setting<Int64> = .init(
         "zookeeper.znode.container.checkIntervalMs", 60_000, in: .atLeast(1), as: .int,
         "Interval between deletions of empty container znodes and expired TTL znodes.")
-    package static let skipACL: Setting<String> = .init(
-        "zookeeper.skipACL", "no", in: .oneOf(["no", "yes", "false", "true"]),
-        "Skip ACL checks, which gives every client full access to znodes.")
 
     package static let all: [ConfigDefinition] = .init(settings: [
-        tickTime, minSessionTimeout, maxSessionTimeout, juteMaxbuffer, extendedTypesEnabled, enforceQuota,
-        znodeContainerCheckIntervalMs, skipACL,
+        tickTime, minSessionTimeout, maxSessionTimeout, juteMaxbuffer, enforceQuota,
+        znodeContainerCheckIntervalMs,
     ])
 }

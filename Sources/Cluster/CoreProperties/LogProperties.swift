@@ -12,7 +12,7 @@ package enum LogProperties {
         "Log directories that get no new replicas, or * for all, which 'needletail cluster cordon' sets.")
     package static let journalMaxBytes: Setting<Int64> = .init(
         "log.journal.max.bytes", 256 << 20, in: .atLeast(0),
-        "Maximum size of a journal. Crash recovery reads about twice this much. 0 disables the journal and fsyncs each partition instead. Needletail only."
+        "Maximum size of a journal. If unset, it doubles while it holds less than a second of writes, up to 4 GiB or 1/64 of the disk. Crash recovery reads about twice this much. 0 disables the journal and fsyncs each partition instead. Needletail only."
     )
     package static let idleCloseMinReplicas: Setting<Int64> = .init(
         "log.idle.close.min.replicas", 2000, in: .atLeast(-1), as: .int,
@@ -22,7 +22,8 @@ package enum LogProperties {
         "log.tail.max.bytes", 16 << 20, in: .atLeast(0), as: .long,
         """
         Memory for journaled records that are not in their segments yet, at most a sixteenth of the \
-        broker's memory. 0 writes each append at once. Needletail only.
+        broker's memory. If unset, 8 MiB per core, from 16 to 256 MiB. \
+        0 writes each append at once. Needletail only.
         """)
     package static let tailWriteIntervalMs: Setting<Int64> = .init(
         "log.tail.write.interval.ms", 1000, in: .atLeast(1000), as: .int,

@@ -16,6 +16,10 @@ package enum NetworkProperties {
         "inter.broker.listener.name", nil,
         "Listener for replication and forwarded requests. Defaults to each broker's first plaintext listener whose advertised address no other broker shares."
     )
+    package static let interBrokerProtocol: Setting<String> = .init(
+        "security.inter.broker.protocol", "PLAINTEXT",
+        in: .oneOf(["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]),
+        "Selects the listener between brokers by its protocol, instead of inter.broker.listener.name.")
     package static let requestForwarding: Setting<String> = .init(
         "request.forwarding", "auto", in: .oneOf(["auto", "always", "never"]),
         """
@@ -24,7 +28,8 @@ package enum NetworkProperties {
         """)
     package static let numNetworkThreads: Setting<Int> = .init(
         "num.network.threads", 0, in: .atLeast(0), reach: .clusterWide, effect: .atStart, ofListeners: true,
-        "Number of event loops that serve connections, appends and fetches. 0 means one per core.")
+        "Number of event loops that serve connections, appends and fetches. Records flow through as few of them as the load allows. 0 means one per core."
+    )
     package static let queuedMaxRequestBytes: Setting<Int> = .init(
         "queued.max.request.bytes", 256 << 20, in: .atLeast(-1), as: .long, memoryDivisor: 8,
         "Memory for requests across all connections. At the limit, requests over 64 KiB wait unread. -1 or 0 means no limit."
@@ -72,6 +77,24 @@ package enum NetworkProperties {
     package static let httpMetricsAllowAnonymous: Setting<Bool> = .init(
         "http.metrics.allow.anonymous", false,
         "Serve /metrics, which names topics, without credentials despite an authorizer. Needletail only.")
+    package static let listeners: Setting<[String]> = .init(
+        "listeners", ["PLAINTEXT://:9092"], in: .nonEmpty, reach: .perBroker, effect: .atStart,
+        "Addresses to listen on, as NAME://host:port.")
+    package static let advertisedListeners: Setting<[String]?> = .init(
+        "advertised.listeners", nil,
+        "Addresses that clients and other brokers are told to use. Defaults to 'listeners'.")
+    package static let listenerSecurityProtocolMap: Setting<String> = .init(
+        "listener.security.protocol.map",
+        "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", reach: .perBroker,
+        effect: .atStart,
+        "NAME:PROTOCOL for each listener. ZOOKEEPER:SSL and HTTP:SSL enable TLS on those ports.")
+    package static let maxConnectionsPerIPOverrides: Setting<String> = .init(
+        "max.connections.per.ip.overrides", "", reach: .clusterWide,
+        "Exceptions to max.connections.per.ip, as a list of ip:count. Host names are not resolved.")
+    package static let maxConnectionCreationRate: Setting<Int> = .init(
+        "max.connection.creation.rate", 2_147_483_647, in: .atLeast(0), reach: .clusterWide,
+        ofListeners: true,
+        "Maximum number of new connections per second. Further ones wait in the accept queue.")
 
     package static let all: [ConfigDefinition] = .init(settings: applied, withoutEffect: ignored)
 
@@ -81,33 +104,13 @@ package enum NetworkProperties {
         socketSendBufferBytes, socketReceiveBufferBytes, socketListenBacklogSize, maxConnections,
         maxConnectionsPerIP, connectionsMaxIdleMs, connectionFailedAuthenticationDelayMs, fetchMaxBytes,
         fetchSessionSlots, maxRequestPartitionSizeLimit, connectionAuthenticationTimeoutMs,
-        saslServerMaxReceiveSize, httpMetricsAllowAnonymous,
+        saslServerMaxReceiveSize, httpMetricsAllowAnonymous, listeners, advertisedListeners,
+        listenerSecurityProtocolMap, maxConnectionsPerIPOverrides, maxConnectionCreationRate,
         Setting(
             "http.listener", "127.0.0.1:8080",
             "host:port of the HTTP server for the console, the API, /metrics, /health and /ready. Empty disables it. Needletail only."
         ),
-        Setting<[String]>(
-            "listeners", ["PLAINTEXT://:9092"], in: .nonEmpty, reach: .perBroker, effect: .atStart,
-            "Addresses to listen on, as NAME://host:port."),
-        Setting<[String]?>(
-            "advertised.listeners", nil,
-            "Addresses that clients and other brokers are told to use. Defaults to 'listeners'."),
-        Setting(
-            "listener.security.protocol.map",
-            "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", reach: .perBroker,
-            effect: .atStart,
-            "NAME:PROTOCOL for each listener. ZOOKEEPER:SSL and HTTP:SSL enable TLS on those ports."),
-        Setting(
-            "security.inter.broker.protocol", "PLAINTEXT",
-            in: .oneOf(["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]),
-            "Selects the listener between brokers by its protocol, instead of inter.broker.listener.name."),
-        Setting(
-            "max.connections.per.ip.overrides", "", reach: .clusterWide,
-            "Exceptions to max.connections.per.ip, as a list of ip:count. Host names are not resolved."),
-        Setting(
-            "max.connection.creation.rate", 2_147_483_647, in: .atLeast(0), reach: .clusterWide,
-            ofListeners: true,
-            "Maximum number of new connections per second. Further ones wait in the accept queue."),
+        interBrokerProtocol,
     ]
 
     private static let ignored: [any AnySetting] = [

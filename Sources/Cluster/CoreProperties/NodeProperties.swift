@@ -45,9 +45,6 @@ package enum NodeProperties {
         "Interval between checks for expired delegation tokens.")
     package static let remoteStorageEnable: Setting<Bool> = .init(
         "remote.log.storage.system.enable", false, "Enable tiered storage and restore points.")
-    package static let remoteStorageTimeoutMs: Setting<Int64> = .init(
-        "remote.storage.request.timeout.ms", 30_000, in: .atLeast(1),
-        "How long a request to the object store may make no progress. Needletail only.")
     package static let remoteStorageURL: Setting<String?> = .init(
         "remote.storage.url", nil,
         "The object store: s3://bucket/prefix, or file:///path if all brokers share it. Needletail only.")
@@ -58,7 +55,7 @@ package enum NodeProperties {
         nodeID, clusterID, brokerRack, numPartitions, defaultReplicationFactor, autoCreateTopicsEnable,
         deleteTopicEnable, controllerQuotaWindowNum, controllerQuotaWindowSizeSeconds, quotaWindowNum,
         quotaWindowSizeSeconds, delegationTokenMaxLifetimeMs, delegationTokenExpiryTimeMs,
-        delegationTokenExpiryCheckIntervalMs, remoteStorageEnable, remoteStorageURL, remoteStorageTimeoutMs,
+        delegationTokenExpiryCheckIntervalMs, remoteStorageEnable, remoteStorageURL,
         Setting<Int?>(
             "broker.id", nil, in: .atLeast(-1),
             "Older name of node.id, used only if node.id is not set. It must then be 0 or higher."),

@@ -140,6 +140,9 @@ package enum TopicProperties {
     package static let localRetentionBytes: Setting<Int64> = .init(
         "local.retention.bytes", -2, in: .atLeast(-2), of: .topic, from: ["log.local.retention.bytes"],
         "Local retention size of uploaded segments. -2 means retention.bytes.")
+    package static let deletionProtection: Setting<Bool?> = .init(
+        "deletion.protection.enable", nil, of: .topic, isListed: false,
+        "No client can delete the topic while this is true. Needletail only.")
     package static let mirrorSource: Setting<String?> = .init(
         "mirror.source", nil, in: .nonEmpty, of: .topic, isListed: false,
         "The cluster and topic that this read-only topic mirrors. Needletail only.")
@@ -182,6 +185,6 @@ package enum TopicProperties {
                 "Default for a topic's min.insync.replicas. The file's value only initializes a new cluster; after that, change the dynamic cluster default."
         ),
         mirrorDemotion, mirrorEndOffsets, mirrorPromoted, mirrorSource, shareRetentionMaxMs,
-        internalSegmentBytes, remoteStorageDownload, schemaRegistryManaged,
+        internalSegmentBytes, remoteStorageDownload, schemaRegistryManaged, deletionProtection,
     ])
 }

@@ -21,6 +21,7 @@ extension ClusterImage {
         hasher.combine(acls.generation)
         hasher.combine(clientQuotas.generation)
         hasher.combine(credentials)
+        hasher.combine(balancer)
         return hasher.finalize()
     }
 }

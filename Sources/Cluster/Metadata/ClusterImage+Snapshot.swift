@@ -35,6 +35,7 @@ extension ClusterImage {
         if nextProducerID > 0 {
             records.append(.producerIDsAllocated(to: .none, epoch: -1, next: nextProducerID))
         }
+        if balancer.version > 0 { records.append(.balancerSet(balancer)) }
         return records + securitySnapshotRecords + remote.snapshotRecords
     }
 

@@ -51,6 +51,8 @@ package struct ClusterImage: Sendable, Equatable {
     package private(set) var credentials: Credentials = Credentials()
     /// Empty below `MetadataVersion.tieredStorage`.
     package private(set) var remote: RemoteImage = RemoteImage()
+    /// Empty below `MetadataVersion.balancing`.
+    package private(set) var balancer: BalancerState = BalancerState()
     /// Of the last transaction applied; -1 before any.
     package private(set) var lastOffset: Offset = -1
 
@@ -65,7 +67,7 @@ package struct ClusterImage: Sendable, Equatable {
             a.nextProducerID == b.nextProducerID, a.nextBrokerEpoch == b.nextBrokerEpoch, a.history == b.history,
             a.storageEpochs == b.storageEpochs, a.acls == b.acls, a.clientQuotas == b.clientQuotas,
             a.credentials == b.credentials, a.controllers == b.controllers, a.demotions == b.demotions,
-            a.remote == b.remote, a.telemetrySubscriptions == b.telemetrySubscriptions, a.lastOffset == b.lastOffset
+            a.remote == b.remote, a.balancer == b.balancer, a.telemetrySubscriptions == b.telemetrySubscriptions, a.lastOffset == b.lastOffset
         else { return false }
         return true
     }
@@ -160,6 +162,8 @@ package struct ClusterImage: Sendable, Equatable {
         case .topicDeleted(let id): removeTopic(id)
         case .historyStarted(let started): history = started
         case .storageEpochSet(let directory, let epoch): storageEpochs[directory] = epoch
+        case .storageEpochRemoved(let directory): storageEpochs[directory] = nil
+        case .balancerSet(let state): balancer = state
         case .partitionCreated(let key, let state): addPartition(key, state)
         case .partitionChanged(let key, let change): partitions.apply(change, to: key)
         case .configSet(let resource, let name, let value):

@@ -177,7 +177,7 @@ extension FieldReader {
     }
 }
 
-extension PartitionName {
+extension TopicPartition {
     func encode(to out: inout FieldWriter) {
         out.put(topic)
         out.put(partition)

@@ -1,4 +1,5 @@
 import HashTreeCollections
+import TreeUpdates
 
 /// The spelling under which each group or client metrics subscription has its configs, before `metadata.version` 3.
 ///
@@ -29,13 +30,10 @@ struct ConfigSpellings: Equatable, Sendable {
     }
 
     mutating func insert(_ resource: ConfigResource) {
-        if let key = Key(resource), resources[key] == nil { store(resource, for: key) }
+        if let key = Key(resource), resources[key] == nil { resources.store(resource, for: key) }
     }
 
     mutating func remove(_ resource: ConfigResource) {
-        if let key = Key(resource) { store(nil, for: key) }
+        if let key = Key(resource) { resources.store(nil, for: key) }
     }
-
-    @_optimize(none)
-    private mutating func store(_ resource: ConfigResource?, for key: Key) { resources[key] = resource }
 }

@@ -29,6 +29,8 @@ package struct LogReport: Equatable, Sendable {
 
     /// Only this many of the newest epochs are reported.
     package static let epochsMax: Int = 8
+    /// In the condition's byte: `start` follows.
+    private static let hasStart: UInt8 = 0x80
 
     package var partition: TopicIDPartition
     /// The partition's leader epoch when the report was made.
@@ -39,6 +41,8 @@ package struct LogReport: Equatable, Sendable {
     package var highWatermark: Offset
     /// The newest epochs that have records, newest first.
     package var epochs: [EpochEnd]
+    /// The start of a log that may have left older records to a bucket, or 0. Needs `MetadataVersion.balancing`.
+    package var start: Offset = 0
 
     package init(
         partition: TopicIDPartition, leaderEpoch: LeaderEpoch, condition: Condition, end: Offset,
@@ -71,7 +75,8 @@ package struct LogReport: Equatable, Sendable {
     func encode(to out: inout FieldWriter) {
         partition.encode(to: &out)
         out.put(leaderEpoch.value)
-        out.put(condition.rawValue)
+        out.put(condition.rawValue | (start > 0 ? Self.hasStart : 0))
+        if start > 0 { out.put(start.value) }
         out.put(end.value)
         out.put(highWatermark.value)
         out.put(epochs) { out, entry in
@@ -83,7 +88,12 @@ package struct LogReport: Equatable, Sendable {
     init(from input: inout FieldReader) throws(FieldError) {
         partition = try TopicIDPartition(from: &input)
         leaderEpoch = LeaderEpoch(try input.integer(Int32.self))
-        condition = try input.choice(Condition.self, "log condition")
+        let code = try input.integer(UInt8.self)
+        guard let known = Condition(rawValue: code & ~Self.hasStart) else {
+            throw input.malformed("log condition \(code)")
+        }
+        condition = known
+        if code & Self.hasStart != 0 { start = Offset(try input.integer(Int64.self)) }
         end = Offset(try input.integer(Int64.self))
         highWatermark = Offset(try input.integer(Int64.self))
         epochs = try input.array(itemBytesMin: 12) { input throws(FieldError) in

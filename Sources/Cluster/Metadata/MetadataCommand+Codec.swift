@@ -44,6 +44,11 @@ extension MetadataCommand {
             out.put(id)
             out.put(epoch)
             out.put(directories)
+        case .advanceStorageEpoch(let id, let epoch, let directories, let storageEpoch):
+            out.put(id)
+            out.put(epoch)
+            out.put(directories)
+            out.put(storageEpoch)
         case .strainDirectories(let id, let epoch, let full, let strained):
             out.put(id)
             out.put(epoch)
@@ -68,6 +73,7 @@ extension MetadataCommand {
             out.put(unclean)
         case .security(let command): command.encode(to: &out)
         case .remote(let command): command.encode(to: &out)
+        case .balancer(let command): command.encode(to: &out)
         }
         return out.bytes
     }
@@ -106,6 +112,8 @@ extension MetadataCommand {
         case recordStorageEpoch = 23
         case security = 24
         case remote = 25
+        case balancer = 26
+        case advanceStorageEpoch = 27
     }
 
     private var type: CommandType {
@@ -132,8 +140,10 @@ extension MetadataCommand {
         case .updateFeatures: .updateFeatures
         case .reportLogs: .reportLogs
         case .recordStorageEpoch: .recordStorageEpoch
+        case .advanceStorageEpoch: .advanceStorageEpoch
         case .security: .security
         case .remote: .remote
+        case .balancer: .balancer
         }
     }
 
@@ -175,6 +185,10 @@ extension MetadataCommand {
                 try input.broker(), epoch: try input.integer(Int64.self), try input.array(itemBytesMin: 42, LogReport.init(from:)))
         case .recordStorageEpoch:
             .recordStorageEpoch(try input.broker(), epoch: try input.integer(Int64.self), directories: try input.uuids())
+        case .advanceStorageEpoch:
+            .advanceStorageEpoch(
+                try input.broker(), epoch: try input.integer(Int64.self), directories: try input.uuids(),
+                to: try input.integer(Int64.self))
         case .failDirectories:
             .failDirectories(
                 try input.broker(), epoch: try input.integer(Int64.self), directories: try input.uuids())
@@ -198,10 +212,11 @@ extension MetadataCommand {
                 try input.array(itemBytesMin: 6, Reassignment.init(from:)), allowsFactorChange: try input.boolean())
         case .electLeaders:
             .electLeaders(
-                try input.optional { input throws(FieldError) in try input.array(itemBytesMin: 5, PartitionName.init(from:)) },
+                try input.optional { input throws(FieldError) in try input.array(itemBytesMin: 5, TopicPartition.init(from:)) },
                 unclean: try input.boolean())
         case .security: .security(try SecurityCommand(from: &input))
         case .remote: .remote(try RemoteCommand(from: &input))
+        case .balancer: .balancer(try BalancerCommand(from: &input))
         }
     }
 }

@@ -33,13 +33,15 @@ package enum MetadataCommand: Sendable {
     /// Which brokers are to hold partitions (KIP-455).
     case reassignPartitions([Reassignment], allowsFactorChange: Bool)
     /// Preferred leaders are to lead, or any where nobody does (KIP-460). Nil: of all partitions.
-    case electLeaders([PartitionName]?, unclean: Bool)
+    case electLeaders([TopicPartition]?, unclean: Bool)
 
     // From `MetadataVersion.verifiedStorage` on.
 
     /// The logs of leaderless partitions, and of those whose leader lacks committed records.
     case reportLogs(BrokerID, epoch: Int64, [LogReport])
     case recordStorageEpoch(BrokerID, epoch: Int64, directories: [UUID128])
+    /// The same for a storage epoch above the broker epoch, from `MetadataVersion.balancing` on.
+    case advanceStorageEpoch(BrokerID, epoch: Int64, directories: [UUID128], to: Int64)
 
     // From `MetadataVersion.security` on.
 
@@ -47,6 +49,9 @@ package enum MetadataCommand: Sendable {
 
     // From `MetadataVersion.tieredStorage` on.
     indirect case remote(RemoteCommand)
+
+    // From `MetadataVersion.balancing` on.
+    indirect case balancer(BalancerCommand)
 }
 
 package struct FeatureUpdate: Sendable {
@@ -58,16 +63,6 @@ package struct FeatureUpdate: Sendable {
         self.name = name
         self.level = level
         self.allowsDowngrade = allowsDowngrade
-    }
-}
-
-package struct PartitionName: Hashable, Sendable {
-    package var topic: String
-    package var partition: Int32
-
-    package init(topic: String, partition: Int32) {
-        self.topic = topic
-        self.partition = partition
     }
 }
 

@@ -75,6 +75,8 @@ extension MetadataRecord {
         case .delegationTokenSet(let token): token.encode(to: &out)
         case .delegationTokenDeleted(let id): out.put(id)
         case .remote(let record): record.encode(to: &out)
+        case .balancerSet(let state): state.encode(to: &out)
+        case .storageEpochRemoved(let directory): out.put(directory)
         }
         return out.bytes
     }
@@ -120,6 +122,8 @@ extension MetadataRecord {
         case controllerUnregistered = 29
         case demotionSet = 30
         case remote = 31
+        case balancerSet = 32
+        case storageEpochRemoved = 33
     }
 
     private var type: RecordType {
@@ -155,6 +159,8 @@ extension MetadataRecord {
         case .controllerUnregistered: .controllerUnregistered
         case .demotionSet: .demotionSet
         case .remote: .remote
+        case .balancerSet: .balancerSet
+        case .storageEpochRemoved: .storageEpochRemoved
         }
     }
 
@@ -210,6 +216,8 @@ extension MetadataRecord {
         case .controllerUnregistered: .controllerUnregistered(try input.broker())
         case .demotionSet: .demotionSet(try input.broker(), try input.optional(Demotion.init(from:)))
         case .remote: .remote(try RemoteRecord(from: &input))
+        case .balancerSet: .balancerSet(try BalancerState(from: &input))
+        case .storageEpochRemoved: .storageEpochRemoved(directory: try input.uuid())
         }
     }
 }

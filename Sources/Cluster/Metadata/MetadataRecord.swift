@@ -61,4 +61,8 @@ package enum MetadataRecord: Hashable, Sendable {
 
     // From `MetadataVersion.tieredStorage` on.
     indirect case remote(RemoteRecord)
+
+    // From `MetadataVersion.balancing` on.
+    indirect case balancerSet(BalancerState)
+    case storageEpochRemoved(directory: UUID128)
 }

@@ -30,8 +30,12 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case retainedPoints = 12
     /// An existing topic can become a mirror, and be truncated for that.
     case demotedTopics = 13
+    /// Leaders stream new records to their in-sync followers.
+    case replicationStreams = 14
+    /// The balancer's intents, moves and load reports. A running broker can advance its storage epoch.
+    case balancing = 15
 
-    package static let latest: MetadataVersion = .demotedTopics
+    package static let latest: MetadataVersion = .balancing
     package static let feature: String = "metadata.version"
 
     /// Brokers forward ListClients.
@@ -42,8 +46,8 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     /// Kafka's level for the release whose protocol is served, 4.3-IV0.
     package static let kafkaLevel: Int16 = 30
 
-    /// Followers may ask their leaders to stream.
-    package static let streamedReplication: MetadataVersion = .znodeImport
+    /// A follower's Fetch may continue where the previous response ended.
+    package static let pipelinedFetches: MetadataVersion = .znodeImport
 
     /// Idle logs may be closed, and recorded in `closed-logs`.
     package static let closedLogs: MetadataVersion = .znodeImport

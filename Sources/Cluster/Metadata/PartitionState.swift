@@ -69,6 +69,16 @@ package struct PartitionState: Hashable, Sendable {
         replicas.firstIndex(of: broker).map { directories[$0] }
     }
 
+    /// Whether a reassignment has added this replica, and it is not known to have caught up.
+    package func isUnfilled(_ id: BrokerID) -> Bool {
+        adding.contains(id) && !isr.contains(id) && !eligibleLeaders.contains(id) && id != lastKnownLeader
+    }
+
+    /// Whether no other replica could restore this one. A reassignment changes that only once its copy is complete.
+    package func hasSoleCopy(on id: BrokerID) -> Bool {
+        !isUnfilled(id) && replicas.allSatisfy { $0 == id || isUnfilled($0) }
+    }
+
     /// How many in-sync replicas a commit needs, given `min.insync.replicas`.
     package func requiredInSync(_ configured: Int) -> Int {
         min(configured, replicas.count, inSyncLimit.map(Int.init) ?? .max)

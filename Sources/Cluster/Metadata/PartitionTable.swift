@@ -6,7 +6,7 @@ package import Vocabulary
 /// Copying a table is free, and changing a copy costs one chunk of one topic. Iteration visits each topic's
 /// partitions by index, but the topics in no stable order.
 package struct PartitionTable: Sendable, Hashable {
-    private var topics: TreeDictionary<TopicID, TopicPartitions> = [:]
+    private var topics: TreeDictionary<TopicID, TopicPartitions> = .init()
     private var brokerLists: ArrayPool<BrokerID> = ArrayPool()
     private var directoryLists: ArrayPool<UUID128> = ArrayPool()
     package private(set) var count: Int = 0

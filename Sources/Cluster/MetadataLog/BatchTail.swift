@@ -76,12 +76,7 @@ struct BatchTail {
 
     /// The piece that begins at `from`.
     private func index(_ from: Offset) -> Int? {
-        var low = first
-        var high = pieces.count
-        while low < high {
-            let middle = (low + high) / 2
-            if pieces[middle].from < from { low = middle + 1 } else { high = middle }
-        }
+        let low = pieces[first...].partitionPoint { $0.from >= from }
         return low < pieces.count && pieces[low].from == from ? low : nil
     }
 }

@@ -11,6 +11,7 @@ package import Vocabulary
 /// On the leader both machines also know what is decided and not committed yet.
 package final class ClusterState {
     package var coordination: Coordination
+    package let coordinationSettings: CoordinationSettings
     package var metadata: Controller
     /// All below is applied.
     package private(set) var applied: Offset
@@ -25,7 +26,8 @@ package final class ClusterState {
         staticProperties = config.properties
         applied = start
         coordination = snapshot?.coordination ?? Coordination()
-        coordination.config = CoordinationConfig(config.zookeeper)
+        coordinationSettings = CoordinationSettings(config)
+        coordination.config = CoordinationConfig(coordinationSettings)
         metadata = Controller(
             image: snapshot?.image ?? ClusterImage(), seed: seed, broker: broker, staticProperties: staticProperties,
             catalogues: config.catalogues)
@@ -69,7 +71,7 @@ package final class ClusterState {
 }
 
 extension CoordinationConfig {
-    init(_ settings: ZooKeeperSettings) {
+    init(_ settings: CoordinationSettings) {
         self.init()
         dataBytesMax = settings.frameBytesMax
         transactionBytesMax = 2 * settings.frameBytesMax

@@ -21,7 +21,7 @@ extension LogReplica {
     }
 
     /// No snapshot stands for an entry that is not committed: it is missing here, with all behind it, as it would be if a start had found
-    /// the damage (decision 0008). This replica leads no more, and gets it from those who have it.
+    /// the damage (see docs/internals/quorum.md). This replica leads no more, and gets it from those who have it.
     @_optimize(none)
     private func giveUp(from offset: Offset, _ error: LogError) {
         guard voters.voters.count > 1 else { return fail("\(error)") }

@@ -201,7 +201,6 @@ package final class LogReplica {
         stopAtFork(leader: key.id)
     }
 
-    @_optimize(none)
     package func stopAtFork(leader: BrokerID) {
         stop(
             "Broker \(leader) leads the quorum but lacks metadata that this broker has below offset \(endOffset), so a voter's "

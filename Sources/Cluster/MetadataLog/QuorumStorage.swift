@@ -22,7 +22,6 @@ package enum QuorumStorage {
     /// that of a broker that does not belong to the first voters and learns of them from the quorum.
     ///
     /// - Throws: `.exists` when the directory holds a log or a snapshot already.
-    @_optimize(none)
     package static func writeBootstrap(disk: any Disk, voters: [QuorumVoter]) throws(DiskError) {
         try createDirectory(on: disk)
         for entry in try disk.list(QuorumLog.directory) where isOfQuorum(entry.name) {
@@ -57,7 +56,6 @@ package enum QuorumStorage {
         return try disk.list(QuorumLog.directory).contains { isOfQuorum($0.name) }
     }
 
-    @_optimize(none)
     package static func hasSnapshot(_ disk: any Disk) throws(DiskError) -> Bool {
         guard disk.exists(QuorumLog.directory) else { return false }
         return try disk.list(QuorumLog.directory).contains { SnapshotFile.id(of: $0.name) != nil }
@@ -164,7 +162,6 @@ extension QuorumStorage {
     }
 
     /// A term below that of the log's last entry means that `quorum-state` was lost, and with it perhaps a vote.
-    @_optimize(none)
     private static func raiseTerm(of found: inout QuorumFound, on disk: any Disk) throws(DiskError) {
         let written = max(found.restored.runs.last?.term ?? 0, found.restored.snapshot.term)
         guard written > found.restored.hardState.term else { return }

@@ -288,7 +288,6 @@ package final class PeerLinks {
         return link.key == nil || link.key == hello.key && hello.details != nil ? nil : "the peer repeated the handshake"
     }
 
-    @_optimize(none)
     private func sendHello(on link: PeerLink, _ voters: VoterSet, _ lineage: Lineage, isAskedForDetails: Bool = false) {
         let details = lineage.isFinalized || isAskedForDetails ? lineage.details : nil
         if !link.hasSentHello { link.needsDetails = details != nil }

@@ -100,7 +100,7 @@ package final class Membership {
         guard replica.failure == nil else { return }
         if case .wanted(let at) = standing, at <= turn.now.instant { ask() }
         guard nextHeard <= turn.now.instant else { return }
-        let every = min(config.zookeeper.sessionTimeoutMinMs / 8, config.quorum.brokerHeartbeatMs / 2, 500)
+        let every = min(state.coordinationSettings.sessionTimeoutMinMs / 8, config.quorum.brokerHeartbeatMs / 2, 500)
         nextHeard = turn.now.instant.adding(milliseconds: max(20, every))
         tellHeard()
         if session != nil { correctVoter() }

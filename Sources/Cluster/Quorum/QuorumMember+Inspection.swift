@@ -18,7 +18,6 @@ extension QuorumMember {
     /// Why this replica takes no part any more.
     package var failureReason: String? { replica.failure }
     package var voterIDs: [BrokerID] { replica.raft.voters.voters.map(\.key.id) }
-    package var replicaKey: (id: BrokerID, directory: UUID128) { (replica.me.id, replica.me.directory) }
 
     /// The term of the entry before `end`; nil where the log does not reach back there.
     package func term(before end: Offset) -> LeaderEpoch? { replica.raft.position(at: end)?.term }

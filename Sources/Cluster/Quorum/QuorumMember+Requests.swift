@@ -139,7 +139,7 @@ extension MetadataCommand {
         switch self {
         case .createTopics, .autoCreateTopics, .deleteTopics, .createPartitions, .alterConfigs, .incrementalAlterConfigs, .reassignPartitions, .electLeaders: true
         case .security(.bootstrapScram): false
-        case .security: true
+        case .security, .balancer: true
         default: false
         }
     }

@@ -1,3 +1,5 @@
+import Configuration
+
 /// What one side of a TLS connection presents, trusts and allows.
 package struct TLSSettings: Equatable, Sendable {
     /// Key material. Its format, PEM, PKCS#12 or JKS, is detected from the content.
@@ -26,14 +28,16 @@ package struct TLSSettings: Equatable, Sendable {
     /// May also be a directory in OpenSSL's hashed layout. Nil: the system's certificate authorities.
     package var trustStore: Source?
     package var trustStorePassword: String?
-    package var versions: Set<Version> = [.tls12, .tls13]
+    package var versions: Set<Version> = Set(
+        TLSProperties.enabledProtocols.defaultValue.compactMap(Version.init))
     /// `ssl.protocol`, which limits only the connecting side, as in Java.
-    package var highestClientVersion: Version = .tls13
+    package var highestClientVersion: Version = Version(rawValue: TLSProperties.highestProtocol.defaultValue)!
     /// IANA or OpenSSL names, in order of preference. Empty: the AEAD suites with forward secrecy.
-    package var cipherSuites: [String] = []
-    package var clientAuthentication: ClientAuthentication = .none
+    package var cipherSuites: [String] = TLSProperties.cipherSuites.defaultValue
+    package var clientAuthentication: ClientAuthentication = .init(
+        rawValue: TLSProperties.clientAuth.defaultValue)!
     /// Whether a client checks that the server's certificate names the host.
-    package var verifiesHostName: Bool = true
+    package var verifiesHostName: Bool = !TLSProperties.endpointIdentificationAlgorithm.defaultValue.isEmpty
     /// Whether a client checks the server's certificate at all.
     package var verifiesServer: Bool = true
 
@@ -44,11 +48,11 @@ package struct TLSSettings: Equatable, Sendable {
     package init(property: (String) -> String?) throws(TLSError) {
         var values: [String: String] = [:]
         for name in Self.propertyNames { values[name] = property(name).map(Self.trimmed) }
-        if let algorithm = values["ssl.endpoint.identification.algorithm"] {
+        if let algorithm = values[TLSProperties.endpointIdentificationAlgorithm.name] {
             guard ["", "https"].contains(algorithm.lowercased()) else {
                 throw TLSError(
                     "'\(algorithm)' is not supported; use https, or an empty value to skip host name verification",
-                    property: "ssl.endpoint.identification.algorithm")
+                    property: TLSProperties.endpointIdentificationAlgorithm.name)
             }
             verifiesHostName = !algorithm.isEmpty
         }
@@ -56,23 +60,17 @@ package struct TLSSettings: Equatable, Sendable {
         try Self.checkJavaProperties(values)
         try readStores(values)
         try readVersions(values)
-        cipherSuites = Self.list(values["ssl.cipher.suites"] ?? "")
+        if let text = values[TLSProperties.cipherSuites.name] { cipherSuites = Self.list(text) }
         _ = try CipherSuites(cipherSuites)
-        guard let mode = ClientAuthentication(rawValue: values["ssl.client.auth"]?.lowercased() ?? "none")
-        else {
-            throw TLSError("use required, requested or none", property: "ssl.client.auth")
+        let clientAuth = TLSProperties.clientAuth.value(from: values[TLSProperties.clientAuth.name])
+        guard let mode = ClientAuthentication(rawValue: clientAuth.lowercased()) else {
+            throw TLSError("use required, requested or none", property: TLSProperties.clientAuth.name)
         }
         clientAuthentication = mode
     }
 
     /// The properties that `init(property:)` reads.
-    package static let propertyNames: [String] =
-        [
-            "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.key",
-            "ssl.keystore.certificate.chain", "ssl.key.password", "ssl.truststore.location",
-            "ssl.truststore.password", "ssl.truststore.certificates", "ssl.protocol", "ssl.enabled.protocols",
-            "ssl.cipher.suites", "ssl.client.auth", "ssl.endpoint.identification.algorithm",
-        ] + javaProperties.map(\.name)
+    package static let propertyNames: [String] = TLSProperties.all.map(\.name)
 
     /// Those of `cipherSuites` that are skipped, because this OpenSSL does not have them.
     package var unavailableCipherSuites: [String] {
@@ -88,14 +86,17 @@ package struct TLSSettings: Equatable, Sendable {
 
     /// Properties that select Java code, and the values that describe what OpenSSL does here.
     private static let javaProperties: [(name: String, accepted: [String])] = [
-        ("ssl.keystore.type", ["JKS", "PKCS12", "PEM"]),
-        ("ssl.truststore.type", ["JKS", "PKCS12", "PEM"]),
-        ("ssl.keymanager.algorithm", ["SunX509", "NewSunX509", "PKIX"]),
-        ("ssl.trustmanager.algorithm", ["PKIX", "SunPKIX", "SunX509", "X509"]),
-        ("ssl.provider", ["SunJSSE"]),
-        ("ssl.engine.factory.class", ["org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"]),
+        (TLSProperties.keystoreType.name, ["JKS", "PKCS12", "PEM"]),
+        (TLSProperties.truststoreType.name, ["JKS", "PKCS12", "PEM"]),
+        (TLSProperties.keymanagerAlgorithm.name, ["SunX509", "NewSunX509", "PKIX"]),
+        (TLSProperties.trustmanagerAlgorithm.name, ["PKIX", "SunPKIX", "SunX509", "X509"]),
+        (TLSProperties.provider.name, ["SunJSSE"]),
         (
-            "ssl.secure.random.implementation",
+            TLSProperties.engineFactoryClass.name,
+            ["org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"]
+        ),
+        (
+            TLSProperties.secureRandomImplementation.name,
             ["SHA1PRNG", "NativePRNG", "NativePRNGBlocking", "NativePRNGNonBlocking", "DRBG"]
         ),
     ]
@@ -112,30 +113,31 @@ package struct TLSSettings: Equatable, Sendable {
 
     private mutating func readStores(_ values: [String: String]) throws(TLSError) {
         for (inline, other) in [
-            ("ssl.keystore.key", "ssl.keystore.location"),
-            ("ssl.truststore.certificates", "ssl.truststore.location"),
+            (TLSProperties.keystoreKey.name, TLSProperties.keystoreLocation.name),
+            (TLSProperties.truststoreCertificates.name, TLSProperties.truststoreLocation.name),
         ] where values[inline] != nil && values[other] != nil {
             throw TLSError("\(other) is set too; remove one of them", property: inline)
         }
         for (given, needed) in [
-            ("ssl.keystore.key", "ssl.keystore.certificate.chain"),
-            ("ssl.keystore.certificate.chain", "ssl.keystore.key"),
+            (TLSProperties.keystoreKey.name, TLSProperties.keystoreCertificateChain.name),
+            (TLSProperties.keystoreCertificateChain.name, TLSProperties.keystoreKey.name),
         ] where values[given] != nil && values[needed] == nil {
             throw TLSError("set \(needed) too", property: given)
         }
         keyStore =
-            values["ssl.keystore.key"].map(Source.text) ?? values["ssl.keystore.location"].map(Source.file)
-        certificateChain = values["ssl.keystore.certificate.chain"].map(Source.text)
-        keyStorePassword = values["ssl.keystore.password"]
-        keyPassword = values["ssl.key.password"]
+            values[TLSProperties.keystoreKey.name].map(Source.text)
+            ?? values[TLSProperties.keystoreLocation.name].map(Source.file)
+        certificateChain = values[TLSProperties.keystoreCertificateChain.name].map(Source.text)
+        keyStorePassword = values[TLSProperties.keystorePassword.name]
+        keyPassword = values[TLSProperties.keyPassword.name]
         trustStore =
-            values["ssl.truststore.certificates"].map(Source.text)
-            ?? values["ssl.truststore.location"].map(Source.file)
-        trustStorePassword = values["ssl.truststore.password"]
+            values[TLSProperties.truststoreCertificates.name].map(Source.text)
+            ?? values[TLSProperties.truststoreLocation.name].map(Source.file)
+        trustStorePassword = values[TLSProperties.truststorePassword.name]
     }
 
     private mutating func readVersions(_ values: [String: String]) throws(TLSError) {
-        if let text = values["ssl.enabled.protocols"] {
+        if let text = values[TLSProperties.enabledProtocols.name] {
             // Many files still list these, and current Java releases skip them too.
             let obsolete = ["TLSv1", "TLSv1.1", "SSLv3", "SSLv2Hello"]
             let names = Self.list(text).filter { !obsolete.contains($0) }
@@ -143,12 +145,14 @@ package struct TLSSettings: Equatable, Sendable {
             guard !versions.isEmpty, names.allSatisfy({ Version(rawValue: $0) != nil }) else {
                 throw TLSError(
                     "'\(text)' is not supported; list TLSv1.2, TLSv1.3 or both",
-                    property: "ssl.enabled.protocols")
+                    property: TLSProperties.enabledProtocols.name)
             }
         }
-        if let name = values["ssl.protocol"], !["TLS", "SSL"].contains(name) {
+        if let name = values[TLSProperties.highestProtocol.name], !["TLS", "SSL"].contains(name) {
             guard let version = Version(rawValue: name) else {
-                throw TLSError("'\(name)' is not supported; use TLSv1.2 or TLSv1.3", property: "ssl.protocol")
+                throw TLSError(
+                    "'\(name)' is not supported; use TLSv1.2 or TLSv1.3",
+                    property: TLSProperties.highestProtocol.name)
             }
             highestClientVersion = version
         }

@@ -89,6 +89,9 @@ package enum MessageCatalog {
         ListClientsRequest.self,
         DescribeRestorePointsRequest.self,
         ReadRestorePointRequest.self,
+        DescribeLoadRequest.self,
+        DescribeBalanceRequest.self,
+        AlterBalanceRequest.self,
     ]
 
     package static let responses: [any VersionedMessage.Type] = [
@@ -175,6 +178,9 @@ package enum MessageCatalog {
         ListClientsResponse.self,
         DescribeRestorePointsResponse.self,
         ReadRestorePointResponse.self,
+        DescribeLoadResponse.self,
+        DescribeBalanceResponse.self,
+        AlterBalanceResponse.self,
     ]
 
     package static let records: [any VersionedMessage.Type] = [

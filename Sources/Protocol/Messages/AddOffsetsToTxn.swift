@@ -16,6 +16,13 @@ package struct AddOffsetsToTxnRequest: RequestMessage {
 
     package init() {}
 
+    package init(transactionalId: String = "", producerId: Int64 = 0, producerEpoch: Int16 = 0, groupId: String = "") {
+        self.transactionalId = transactionalId
+        self.producerId = producerId
+        self.producerEpoch = producerEpoch
+        self.groupId = groupId
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
@@ -62,6 +69,11 @@ package struct AddOffsetsToTxnResponse: ResponseMessage {
     package var errorCode: Int16 = 0
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -17,6 +17,14 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
 
     package init() {}
 
+    package init(transactions: [AddPartitionsToTxnTransaction] = [], v3AndBelowTransactionalId: String = "", v3AndBelowProducerId: Int64 = 0, v3AndBelowProducerEpoch: Int16 = 0, v3AndBelowTopics: [AddPartitionsToTxnTopic] = []) {
+        self.transactions = transactions
+        self.v3AndBelowTransactionalId = v3AndBelowTransactionalId
+        self.v3AndBelowProducerId = v3AndBelowProducerId
+        self.v3AndBelowProducerEpoch = v3AndBelowProducerEpoch
+        self.v3AndBelowTopics = v3AndBelowTopics
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
@@ -80,6 +88,11 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
 
         package init() {}
 
+        package init(name: String = "", partitions: [Int32] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
@@ -122,6 +135,14 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
 
         package init() {}
 
+        package init(transactionalId: String = "", producerId: Int64 = 0, producerEpoch: Int16 = 0, verifyOnly: Bool = false, topics: [AddPartitionsToTxnTopic] = []) {
+            self.transactionalId = transactionalId
+            self.producerId = producerId
+            self.producerEpoch = producerEpoch
+            self.verifyOnly = verifyOnly
+            self.topics = topics
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.transactionalId = try readString(frame, &at, flexible: true, "AddPartitionsToTxnRequest.transactions.transactionalId")
@@ -163,6 +184,13 @@ package struct AddPartitionsToTxnResponse: ResponseMessage {
     package var resultsByTopicV3AndBelow: [AddPartitionsToTxnTopicResult] = []  // 0-3
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, resultsByTransaction: [AddPartitionsToTxnResult] = [], resultsByTopicV3AndBelow: [AddPartitionsToTxnTopicResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.resultsByTransaction = resultsByTransaction
+        self.resultsByTopicV3AndBelow = resultsByTopicV3AndBelow
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -244,6 +272,11 @@ package struct AddPartitionsToTxnResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, partitionErrorCode: Int16 = 0) {
+            self.partitionIndex = partitionIndex
+            self.partitionErrorCode = partitionErrorCode
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
@@ -281,6 +314,11 @@ package struct AddPartitionsToTxnResponse: ResponseMessage {
 
         package init() {}
 
+        package init(transactionalId: String = "", topicResults: [AddPartitionsToTxnTopicResult] = []) {
+            self.transactionalId = transactionalId
+            self.topicResults = topicResults
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.transactionalId = try readString(frame, &at, flexible: true, "AddPartitionsToTxnResponse.resultsByTransaction.transactionalId")
@@ -309,6 +347,11 @@ package struct AddPartitionsToTxnResponse: ResponseMessage {
         package var resultsByPartition: [AddPartitionsToTxnPartitionResult] = []
 
         package init() {}
+
+        package init(name: String = "", resultsByPartition: [AddPartitionsToTxnPartitionResult] = []) {
+            self.name = name
+            self.resultsByPartition = resultsByPartition
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

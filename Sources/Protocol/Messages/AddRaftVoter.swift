@@ -19,6 +19,15 @@ package struct AddRaftVoterRequest: RequestMessage {
 
     package init() {}
 
+    package init(clusterId: String? = "", timeoutMs: Int32 = 0, voterId: Int32 = 0, voterDirectoryId: UUID128 = UUID128.zero, listeners: [Listener] = [], ackWhenCommitted: Bool = true) {
+        self.clusterId = clusterId
+        self.timeoutMs = timeoutMs
+        self.voterId = voterId
+        self.voterDirectoryId = voterDirectoryId
+        self.listeners = listeners
+        self.ackWhenCommitted = ackWhenCommitted
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.clusterId = try readNullableString(frame, &at, flexible: true, "AddRaftVoterRequest.clusterId")
@@ -64,6 +73,12 @@ package struct AddRaftVoterRequest: RequestMessage {
 
         package init() {}
 
+        package init(name: String = "", host: String = "", port: UInt16 = 0) {
+            self.name = name
+            self.host = host
+            self.port = port
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "AddRaftVoterRequest.listeners.name")
@@ -100,6 +115,12 @@ package struct AddRaftVoterResponse: ResponseMessage {
     package var errorMessage: String? = ""
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = "") {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -14,6 +14,11 @@ package struct AlterClientQuotasRequest: RequestMessage {
 
     package init() {}
 
+    package init(entries: [EntryData] = [], validateOnly: Bool = false) {
+        self.entries = entries
+        self.validateOnly = validateOnly
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
@@ -50,6 +55,11 @@ package struct AlterClientQuotasRequest: RequestMessage {
         package var entityName: String? = ""
 
         package init() {}
+
+        package init(entityType: String = "", entityName: String? = "") {
+            self.entityType = entityType
+            self.entityName = entityName
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -90,6 +100,11 @@ package struct AlterClientQuotasRequest: RequestMessage {
 
         package init() {}
 
+        package init(entity: [EntityData] = [], ops: [OpData] = []) {
+            self.entity = entity
+            self.ops = ops
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
@@ -129,6 +144,12 @@ package struct AlterClientQuotasRequest: RequestMessage {
         package var remove: Bool = false
 
         package init() {}
+
+        package init(key: String = "", value: Double = 0, remove: Bool = false) {
+            self.key = key
+            self.value = value
+            self.remove = remove
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -175,6 +196,11 @@ package struct AlterClientQuotasResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, entries: [EntryData] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.entries = entries
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
@@ -219,6 +245,11 @@ package struct AlterClientQuotasResponse: ResponseMessage {
 
         package init() {}
 
+        package init(entityType: String = "", entityName: String? = "") {
+            self.entityType = entityType
+            self.entityName = entityName
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
@@ -258,6 +289,12 @@ package struct AlterClientQuotasResponse: ResponseMessage {
         package var entity: [EntityData] = []
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, errorMessage: String? = "", entity: [EntityData] = []) {
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.entity = entity
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

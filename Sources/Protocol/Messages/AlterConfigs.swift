@@ -14,6 +14,11 @@ package struct AlterConfigsRequest: RequestMessage {
 
     package init() {}
 
+    package init(resources: [AlterConfigsResource] = [], validateOnly: Bool = false) {
+        self.resources = resources
+        self.validateOnly = validateOnly
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -51,6 +56,12 @@ package struct AlterConfigsRequest: RequestMessage {
         package var configs: [AlterableConfig] = []
 
         package init() {}
+
+        package init(resourceType: Int8 = 0, resourceName: String = "", configs: [AlterableConfig] = []) {
+            self.resourceType = resourceType
+            self.resourceName = resourceName
+            self.configs = configs
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -92,6 +103,11 @@ package struct AlterConfigsRequest: RequestMessage {
         package var value: String? = ""
 
         package init() {}
+
+        package init(name: String = "", value: String? = "") {
+            self.name = name
+            self.value = value
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -136,6 +152,11 @@ package struct AlterConfigsResponse: ResponseMessage {
     package var responses: [AlterConfigsResourceResponse] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, responses: [AlterConfigsResourceResponse] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.responses = responses
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -182,6 +203,13 @@ package struct AlterConfigsResponse: ResponseMessage {
         package var resourceName: String = ""
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, errorMessage: String? = "", resourceType: Int8 = 0, resourceName: String = "") {
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.resourceType = resourceType
+            self.resourceName = resourceName
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

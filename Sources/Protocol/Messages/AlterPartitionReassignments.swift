@@ -15,6 +15,12 @@ package struct AlterPartitionReassignmentsRequest: RequestMessage {
 
     package init() {}
 
+    package init(timeoutMs: Int32 = 60000, allowReplicationFactorChange: Bool = true, topics: [ReassignableTopic] = []) {
+        self.timeoutMs = timeoutMs
+        self.allowReplicationFactorChange = allowReplicationFactorChange
+        self.topics = topics
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.timeoutMs = try readInt32(frame, &at, "AlterPartitionReassignmentsRequest.timeoutMs")
@@ -52,6 +58,11 @@ package struct AlterPartitionReassignmentsRequest: RequestMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, replicas: [Int32]? = nil) {
+            self.partitionIndex = partitionIndex
+            self.replicas = replicas
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "AlterPartitionReassignmentsRequest.topics.partitions.partitionIndex")
@@ -79,6 +90,11 @@ package struct AlterPartitionReassignmentsRequest: RequestMessage {
         package var partitions: [ReassignablePartition] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [ReassignablePartition] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -116,6 +132,14 @@ package struct AlterPartitionReassignmentsResponse: ResponseMessage {
     package var responses: [ReassignableTopicResponse] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, allowReplicationFactorChange: Bool = true, errorCode: Int16 = 0, errorMessage: String? = "", responses: [ReassignableTopicResponse] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.allowReplicationFactorChange = allowReplicationFactorChange
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.responses = responses
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -169,6 +193,12 @@ package struct AlterPartitionReassignmentsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = "") {
+            self.partitionIndex = partitionIndex
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "AlterPartitionReassignmentsResponse.responses.partitions.partitionIndex")
@@ -198,6 +228,11 @@ package struct AlterPartitionReassignmentsResponse: ResponseMessage {
         package var partitions: [ReassignablePartitionResponse] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [ReassignablePartitionResponse] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -13,6 +13,10 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
 
     package init() {}
 
+    package init(dirs: [AlterReplicaLogDir] = []) {
+        self.dirs = dirs
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -47,6 +51,11 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
         package var topics: [AlterReplicaLogDirTopic] = []
 
         package init() {}
+
+        package init(path: String = "", topics: [AlterReplicaLogDirTopic] = []) {
+            self.path = path
+            self.topics = topics
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -86,6 +95,11 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [Int32] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -130,6 +144,11 @@ package struct AlterReplicaLogDirsResponse: ResponseMessage {
     package var results: [AlterReplicaLogDirTopicResult] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, results: [AlterReplicaLogDirTopicResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.results = results
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -177,6 +196,11 @@ package struct AlterReplicaLogDirsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, errorCode: Int16 = 0) {
+            self.partitionIndex = partitionIndex
+            self.errorCode = errorCode
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
@@ -213,6 +237,11 @@ package struct AlterReplicaLogDirsResponse: ResponseMessage {
         package var partitions: [AlterReplicaLogDirPartitionResult] = []
 
         package init() {}
+
+        package init(topicName: String = "", partitions: [AlterReplicaLogDirPartitionResult] = []) {
+            self.topicName = topicName
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

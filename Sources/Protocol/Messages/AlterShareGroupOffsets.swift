@@ -15,6 +15,11 @@ package struct AlterShareGroupOffsetsRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String = "", topics: [AlterShareGroupOffsetsRequestTopic] = []) {
+        self.groupId = groupId
+        self.topics = topics
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "AlterShareGroupOffsetsRequest.groupId")
@@ -43,6 +48,11 @@ package struct AlterShareGroupOffsetsRequest: RequestMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, startOffset: Int64 = 0) {
+            self.partitionIndex = partitionIndex
+            self.startOffset = startOffset
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "AlterShareGroupOffsetsRequest.topics.partitions.partitionIndex")
@@ -68,6 +78,11 @@ package struct AlterShareGroupOffsetsRequest: RequestMessage {
         package var partitions: [AlterShareGroupOffsetsRequestPartition] = []
 
         package init() {}
+
+        package init(topicName: String = "", partitions: [AlterShareGroupOffsetsRequestPartition] = []) {
+            self.topicName = topicName
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -104,6 +119,13 @@ package struct AlterShareGroupOffsetsResponse: ResponseMessage {
     package var responses: [AlterShareGroupOffsetsResponseTopic] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, responses: [AlterShareGroupOffsetsResponseTopic] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.responses = responses
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -148,6 +170,12 @@ package struct AlterShareGroupOffsetsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil) {
+            self.partitionIndex = partitionIndex
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "AlterShareGroupOffsetsResponse.responses.partitions.partitionIndex")
@@ -178,6 +206,12 @@ package struct AlterShareGroupOffsetsResponse: ResponseMessage {
         package var partitions: [AlterShareGroupOffsetsResponsePartition] = []
 
         package init() {}
+
+        package init(topicName: String = "", topicId: UUID128 = UUID128.zero, partitions: [AlterShareGroupOffsetsResponsePartition] = []) {
+            self.topicName = topicName
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

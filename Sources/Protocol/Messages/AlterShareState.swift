@@ -17,6 +17,13 @@ package struct AlterShareStateRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String = "", topics: [Topic] = [], deletedTopics: [UUID128] = [], deletesGroup: Bool = false) {
+        self.groupId = groupId
+        self.topics = topics
+        self.deletedTopics = deletedTopics
+        self.deletesGroup = deletesGroup
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "AlterShareStateRequest.groupId")
@@ -50,6 +57,11 @@ package struct AlterShareStateRequest: RequestMessage {
 
         package init() {}
 
+        package init(partition: Int32 = 0, startOffset: Int64 = 0) {
+            self.partition = partition
+            self.startOffset = startOffset
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "AlterShareStateRequest.topics.resets.partition")
@@ -76,6 +88,12 @@ package struct AlterShareStateRequest: RequestMessage {
         package var resets: [Reset] = []
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, partitionCount: Int32 = 0, resets: [Reset] = []) {
+            self.topicId = topicId
+            self.partitionCount = partitionCount
+            self.resets = resets
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -111,6 +129,11 @@ package struct AlterShareStateResponse: ResponseMessage {
     package var deletedTopics: [UUID128] = []
 
     package init() {}
+
+    package init(errorCode: Int16 = 0, deletedTopics: [UUID128] = []) {
+        self.errorCode = errorCode
+        self.deletedTopics = deletedTopics
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -14,6 +14,11 @@ package struct AlterUserScramCredentialsRequest: RequestMessage {
 
     package init() {}
 
+    package init(deletions: [ScramCredentialDeletion] = [], upsertions: [ScramCredentialUpsertion] = []) {
+        self.deletions = deletions
+        self.upsertions = upsertions
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.deletions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "AlterUserScramCredentialsRequest.deletions")
@@ -41,6 +46,11 @@ package struct AlterUserScramCredentialsRequest: RequestMessage {
         package var mechanism: Int8 = 0
 
         package init() {}
+
+        package init(name: String = "", mechanism: Int8 = 0) {
+            self.name = name
+            self.mechanism = mechanism
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -72,6 +82,14 @@ package struct AlterUserScramCredentialsRequest: RequestMessage {
         package var saltedPassword: [UInt8] = []
 
         package init() {}
+
+        package init(name: String = "", mechanism: Int8 = 0, iterations: Int32 = 0, salt: [UInt8] = [], saltedPassword: [UInt8] = []) {
+            self.name = name
+            self.mechanism = mechanism
+            self.iterations = iterations
+            self.salt = salt
+            self.saltedPassword = saltedPassword
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -114,6 +132,11 @@ package struct AlterUserScramCredentialsResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, results: [AlterUserScramCredentialsResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.results = results
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "AlterUserScramCredentialsResponse.throttleTimeMs")
@@ -148,6 +171,12 @@ package struct AlterUserScramCredentialsResponse: ResponseMessage {
         package var errorMessage: String? = ""
 
         package init() {}
+
+        package init(user: String = "", errorCode: Int16 = 0, errorMessage: String? = "") {
+            self.user = user
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

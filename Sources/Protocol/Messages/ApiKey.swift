@@ -104,6 +104,9 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
     case listClients = 9008
     case describeRestorePoints = 9009
     case readRestorePoint = 9010
+    case describeLoad = 9011
+    case describeBalance = 9012
+    case alterBalance = 9013
 
     /// The protocol's own name, as in `ApiVersions`.
     package var name: String {
@@ -210,6 +213,9 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .listClients: "ListClients"
             case .describeRestorePoints: "DescribeRestorePoints"
             case .readRestorePoint: "ReadRestorePoint"
+            case .describeLoad: "DescribeLoad"
+            case .describeBalance: "DescribeBalance"
+            case .alterBalance: "AlterBalance"
         }
     }
 
@@ -318,6 +324,9 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .listClients: 0...0
             case .describeRestorePoints: 0...0
             case .readRestorePoint: 0...0
+            case .describeLoad: 0...0
+            case .describeBalance: 0...0
+            case .alterBalance: 0...0
         }
     }
 
@@ -426,6 +435,9 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .listClients: 0
             case .describeRestorePoints: 0
             case .readRestorePoint: 0
+            case .describeLoad: 0
+            case .describeBalance: 0
+            case .alterBalance: 0
         }
     }
 }

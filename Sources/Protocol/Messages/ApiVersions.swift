@@ -19,6 +19,16 @@ package struct ApiVersionsRequest: RequestMessage {
 
     package init() {}
 
+    package init(clientSoftwareName: String = "", clientSoftwareVersion: String = "", clusterId: String? = nil, nodeId: Int32 = -1, forwardedPrincipal: String = "", forwardedAddress: String = "", probePadding: [UInt8] = []) {
+        self.clientSoftwareName = clientSoftwareName
+        self.clientSoftwareVersion = clientSoftwareVersion
+        self.clusterId = clusterId
+        self.nodeId = nodeId
+        self.forwardedPrincipal = forwardedPrincipal
+        self.forwardedAddress = forwardedAddress
+        self.probePadding = probePadding
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
@@ -124,6 +134,18 @@ package struct ApiVersionsResponse: ResponseMessage {
     package var hasCurrentMetadata: Bool = false  // 3+
 
     package init() {}
+
+    package init(errorCode: Int16 = 0, apiKeys: [ApiVersion] = [], throttleTimeMs: Int32 = 0, supportedFeatures: [SupportedFeatureKey] = [], finalizedFeaturesEpoch: Int64 = -1, finalizedFeatures: [FinalizedFeatureKey] = [], zkMigrationReady: Bool = false, probePadding: [UInt8] = [], hasCurrentMetadata: Bool = false) {
+        self.errorCode = errorCode
+        self.apiKeys = apiKeys
+        self.throttleTimeMs = throttleTimeMs
+        self.supportedFeatures = supportedFeatures
+        self.finalizedFeaturesEpoch = finalizedFeaturesEpoch
+        self.finalizedFeatures = finalizedFeatures
+        self.zkMigrationReady = zkMigrationReady
+        self.probePadding = probePadding
+        self.hasCurrentMetadata = hasCurrentMetadata
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -245,6 +267,12 @@ package struct ApiVersionsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(apiKey: Int16 = 0, minVersion: Int16 = 0, maxVersion: Int16 = 0) {
+            self.apiKey = apiKey
+            self.minVersion = minVersion
+            self.maxVersion = maxVersion
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
@@ -285,6 +313,12 @@ package struct ApiVersionsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(name: String = "", maxVersionLevel: Int16 = 0, minVersionLevel: Int16 = 0) {
+            self.name = name
+            self.maxVersionLevel = maxVersionLevel
+            self.minVersionLevel = minVersionLevel
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "ApiVersionsResponse.finalizedFeatures.name")
@@ -315,6 +349,12 @@ package struct ApiVersionsResponse: ResponseMessage {
         package var maxVersion: Int16 = 0
 
         package init() {}
+
+        package init(name: String = "", minVersion: Int16 = 0, maxVersion: Int16 = 0) {
+            self.name = name
+            self.minVersion = minVersion
+            self.maxVersion = maxVersion
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

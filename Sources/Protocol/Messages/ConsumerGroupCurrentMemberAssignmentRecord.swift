@@ -15,6 +15,11 @@ package struct ConsumerGroupCurrentMemberAssignmentKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "", memberId: String = "") {
+        self.groupId = groupId
+        self.memberId = memberId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ConsumerGroupCurrentMemberAssignmentKey.groupId")
@@ -51,6 +56,14 @@ package struct ConsumerGroupCurrentMemberAssignmentValue: VersionedMessage {
 
     package init() {}
 
+    package init(memberEpoch: Int32 = 0, previousMemberEpoch: Int32 = 0, state: Int8 = 0, assignedPartitions: [TopicPartitions] = [], partitionsPendingRevocation: [TopicPartitions] = []) {
+        self.memberEpoch = memberEpoch
+        self.previousMemberEpoch = previousMemberEpoch
+        self.state = state
+        self.assignedPartitions = assignedPartitions
+        self.partitionsPendingRevocation = partitionsPendingRevocation
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.memberEpoch = try readInt32(frame, &at, "ConsumerGroupCurrentMemberAssignmentValue.memberEpoch")
@@ -85,6 +98,12 @@ package struct ConsumerGroupCurrentMemberAssignmentValue: VersionedMessage {
         package var assignmentEpochs: [Int32]? = []
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, partitions: [Int32] = [], assignmentEpochs: [Int32]? = []) {
+            self.topicId = topicId
+            self.partitions = partitions
+            self.assignmentEpochs = assignmentEpochs
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -16,6 +16,12 @@ package struct ConsumerGroupDescribeRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupIds: [String] = [], includeAuthorizedOperations: Bool = false, includeRebalances: Bool = false) {
+        self.groupIds = groupIds
+        self.includeAuthorizedOperations = includeAuthorizedOperations
+        self.includeRebalances = includeRebalances
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupIds = try readStrings(frame, &at, flexible: true, "ConsumerGroupDescribeRequest.groupIds")
@@ -66,6 +72,11 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, groups: [DescribedGroup] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.groups = groups
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ConsumerGroupDescribeResponse.throttleTimeMs")
@@ -98,6 +109,10 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
         package var topicPartitions: [TopicPartitions] = []
 
         package init() {}
+
+        package init(topicPartitions: [TopicPartitions] = []) {
+            self.topicPartitions = topicPartitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -132,6 +147,19 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
         package var rebalances: [Rebalance] = []
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, errorMessage: String? = nil, groupId: String = "", groupState: String = "", groupEpoch: Int32 = 0, assignmentEpoch: Int32 = 0, assignorName: String = "", members: [Member] = [], authorizedOperations: Int32 = -2147483648, rebalances: [Rebalance] = []) {
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.groupId = groupId
+            self.groupState = groupState
+            self.groupEpoch = groupEpoch
+            self.assignmentEpoch = assignmentEpoch
+            self.assignorName = assignorName
+            self.members = members
+            self.authorizedOperations = authorizedOperations
+            self.rebalances = rebalances
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -206,6 +234,20 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
 
         package init() {}
 
+        package init(memberId: String = "", instanceId: String? = nil, rackId: String? = nil, memberEpoch: Int32 = 0, clientId: String = "", clientHost: String = "", subscribedTopicNames: [String] = [], subscribedTopicRegex: String? = nil, assignment: Assignment = Assignment(), targetAssignment: Assignment = Assignment(), memberType: Int8 = -1) {
+            self.memberId = memberId
+            self.instanceId = instanceId
+            self.rackId = rackId
+            self.memberEpoch = memberEpoch
+            self.clientId = clientId
+            self.clientHost = clientHost
+            self.subscribedTopicNames = subscribedTopicNames
+            self.subscribedTopicRegex = subscribedTopicRegex
+            self.assignment = assignment
+            self.targetAssignment = targetAssignment
+            self.memberType = memberType
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.memberId = try readString(frame, &at, flexible: true, "ConsumerGroupDescribeResponse.groups.members.memberId")
@@ -268,6 +310,12 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
 
         package init() {}
 
+        package init(epoch: Int32 = 0, time: Int64 = 0, cause: String = "") {
+            self.epoch = epoch
+            self.time = time
+            self.cause = cause
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.epoch = try readInt32(frame, &at, "ConsumerGroupDescribeResponse.groups.rebalances.epoch")
@@ -298,6 +346,12 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, topicName: String = "", partitions: [Int32] = []) {
+            self.topicId = topicId
+            self.topicName = topicName
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -23,6 +23,19 @@ package struct ConsumerGroupHeartbeatRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String = "", memberId: String = "", memberEpoch: Int32 = 0, instanceId: String? = nil, rackId: String? = nil, rebalanceTimeoutMs: Int32 = -1, subscribedTopicNames: [String]? = nil, subscribedTopicRegex: String? = nil, serverAssignor: String? = nil, topicPartitions: [TopicPartitions]? = nil) {
+        self.groupId = groupId
+        self.memberId = memberId
+        self.memberEpoch = memberEpoch
+        self.instanceId = instanceId
+        self.rackId = rackId
+        self.rebalanceTimeoutMs = rebalanceTimeoutMs
+        self.subscribedTopicNames = subscribedTopicNames
+        self.subscribedTopicRegex = subscribedTopicRegex
+        self.serverAssignor = serverAssignor
+        self.topicPartitions = topicPartitions
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "ConsumerGroupHeartbeatRequest.groupId")
@@ -80,6 +93,11 @@ package struct ConsumerGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        package init(topicId: UUID128 = UUID128.zero, partitions: [Int32] = []) {
+            self.topicId = topicId
+            self.partitions = partitions
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ConsumerGroupHeartbeatRequest.topicPartitions.topicId")
@@ -117,6 +135,16 @@ package struct ConsumerGroupHeartbeatResponse: ResponseMessage {
     package var assignment: Assignment? = nil
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, memberId: String? = nil, memberEpoch: Int32 = 0, heartbeatIntervalMs: Int32 = 0, assignment: Assignment? = nil) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.memberId = memberId
+        self.memberEpoch = memberEpoch
+        self.heartbeatIntervalMs = heartbeatIntervalMs
+        self.assignment = assignment
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -161,6 +189,10 @@ package struct ConsumerGroupHeartbeatResponse: ResponseMessage {
 
         package init() {}
 
+        package init(topicPartitions: [TopicPartitions] = []) {
+            self.topicPartitions = topicPartitions
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicPartitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "ConsumerGroupHeartbeatResponse.assignment.topicPartitions")
@@ -186,6 +218,11 @@ package struct ConsumerGroupHeartbeatResponse: ResponseMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, partitions: [Int32] = []) {
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -14,6 +14,11 @@ package struct ConsumerGroupMemberMetadataKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "", memberId: String = "") {
+        self.groupId = groupId
+        self.memberId = memberId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ConsumerGroupMemberMetadataKey.groupId")
@@ -53,6 +58,18 @@ package struct ConsumerGroupMemberMetadataValue: VersionedMessage {
     package var classicMemberMetadata: ClassicMemberMetadata? = ClassicMemberMetadata()
 
     package init() {}
+
+    package init(instanceId: String? = "", rackId: String? = "", clientId: String = "", clientHost: String = "", subscribedTopicNames: [String] = [], subscribedTopicRegex: String? = "", rebalanceTimeoutMs: Int32 = -1, serverAssignor: String? = "", classicMemberMetadata: ClassicMemberMetadata? = ClassicMemberMetadata()) {
+        self.instanceId = instanceId
+        self.rackId = rackId
+        self.clientId = clientId
+        self.clientHost = clientHost
+        self.subscribedTopicNames = subscribedTopicNames
+        self.subscribedTopicRegex = subscribedTopicRegex
+        self.rebalanceTimeoutMs = rebalanceTimeoutMs
+        self.serverAssignor = serverAssignor
+        self.classicMemberMetadata = classicMemberMetadata
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -117,6 +134,11 @@ package struct ConsumerGroupMemberMetadataValue: VersionedMessage {
 
         package init() {}
 
+        package init(sessionTimeoutMs: Int32 = 0, supportedProtocols: [ClassicProtocol] = []) {
+            self.sessionTimeoutMs = sessionTimeoutMs
+            self.supportedProtocols = supportedProtocols
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.sessionTimeoutMs = try readInt32(frame, &at, "ConsumerGroupMemberMetadataValue.classicMemberMetadata.sessionTimeoutMs")
@@ -144,6 +166,11 @@ package struct ConsumerGroupMemberMetadataValue: VersionedMessage {
         package var metadata: [UInt8] = []
 
         package init() {}
+
+        package init(name: String = "", metadata: [UInt8] = []) {
+            self.name = name
+            self.metadata = metadata
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

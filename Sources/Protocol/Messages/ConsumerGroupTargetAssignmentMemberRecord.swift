@@ -15,6 +15,11 @@ package struct ConsumerGroupTargetAssignmentMemberKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "", memberId: String = "") {
+        self.groupId = groupId
+        self.memberId = memberId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ConsumerGroupTargetAssignmentMemberKey.groupId")
@@ -47,6 +52,10 @@ package struct ConsumerGroupTargetAssignmentMemberValue: VersionedMessage {
 
     package init() {}
 
+    package init(topicPartitions: [TopicPartition] = []) {
+        self.topicPartitions = topicPartitions
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topicPartitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "ConsumerGroupTargetAssignmentMemberValue.topicPartitions")
@@ -71,6 +80,11 @@ package struct ConsumerGroupTargetAssignmentMemberValue: VersionedMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, partitions: [Int32] = []) {
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -12,6 +12,11 @@ package struct ConsumerProtocolAssignment: VersionedMessage {
 
     package init() {}
 
+    package init(assignedPartitions: [TopicPartition] = [], userData: [UInt8]? = nil) {
+        self.assignedPartitions = assignedPartitions
+        self.userData = userData
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.assignedPartitions = try readArray(frame, &at, version: version, flexible: false, elementSizeMin: 6, "ConsumerProtocolAssignment.assignedPartitions")
@@ -37,6 +42,11 @@ package struct ConsumerProtocolAssignment: VersionedMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(topic: String = "", partitions: [Int32] = []) {
+            self.topic = topic
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

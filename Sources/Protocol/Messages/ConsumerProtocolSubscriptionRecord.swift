@@ -15,6 +15,14 @@ package struct ConsumerProtocolSubscription: VersionedMessage {
 
     package init() {}
 
+    package init(topics: [String] = [], userData: [UInt8]? = nil, ownedPartitions: [TopicPartition] = [], generationId: Int32 = -1, rackId: String? = nil) {
+        self.topics = topics
+        self.userData = userData
+        self.ownedPartitions = ownedPartitions
+        self.generationId = generationId
+        self.rackId = rackId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topics = try readStrings(frame, &at, flexible: false, "ConsumerProtocolSubscription.topics")
@@ -67,6 +75,11 @@ package struct ConsumerProtocolSubscription: VersionedMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(topic: String = "", partitions: [Int32] = []) {
+            self.topic = topic
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

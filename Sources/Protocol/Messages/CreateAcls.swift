@@ -13,6 +13,10 @@ package struct CreateAclsRequest: RequestMessage {
 
     package init() {}
 
+    package init(creations: [AclCreation] = []) {
+        self.creations = creations
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -52,6 +56,16 @@ package struct CreateAclsRequest: RequestMessage {
         package var permissionType: Int8 = 0
 
         package init() {}
+
+        package init(resourceType: Int8 = 0, resourceName: String = "", resourcePatternType: Int8 = 3, principal: String = "", host: String = "", operation: Int8 = 0, permissionType: Int8 = 0) {
+            self.resourceType = resourceType
+            self.resourceName = resourceName
+            self.resourcePatternType = resourcePatternType
+            self.principal = principal
+            self.host = host
+            self.operation = operation
+            self.permissionType = permissionType
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -116,6 +130,11 @@ package struct CreateAclsResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, results: [AclCreationResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.results = results
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -159,6 +178,11 @@ package struct CreateAclsResponse: ResponseMessage {
         package var errorMessage: String? = ""
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, errorMessage: String? = "") {
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

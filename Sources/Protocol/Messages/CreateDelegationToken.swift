@@ -16,6 +16,13 @@ package struct CreateDelegationTokenRequest: RequestMessage {
 
     package init() {}
 
+    package init(ownerPrincipalType: String? = "", ownerPrincipalName: String? = "", renewers: [CreatableRenewers] = [], maxLifetimeMs: Int64 = 0) {
+        self.ownerPrincipalType = ownerPrincipalType
+        self.ownerPrincipalName = ownerPrincipalName
+        self.renewers = renewers
+        self.maxLifetimeMs = maxLifetimeMs
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -66,6 +73,11 @@ package struct CreateDelegationTokenRequest: RequestMessage {
         package var principalName: String = ""
 
         package init() {}
+
+        package init(principalType: String = "", principalName: String = "") {
+            self.principalType = principalType
+            self.principalName = principalName
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -119,6 +131,20 @@ package struct CreateDelegationTokenResponse: ResponseMessage {
     package var throttleTimeMs: Int32 = 0
 
     package init() {}
+
+    package init(errorCode: Int16 = 0, principalType: String = "", principalName: String = "", tokenRequesterPrincipalType: String = "", tokenRequesterPrincipalName: String = "", issueTimestampMs: Int64 = 0, expiryTimestampMs: Int64 = 0, maxTimestampMs: Int64 = 0, tokenId: String = "", hmac: [UInt8] = [], throttleTimeMs: Int32 = 0) {
+        self.errorCode = errorCode
+        self.principalType = principalType
+        self.principalName = principalName
+        self.tokenRequesterPrincipalType = tokenRequesterPrincipalType
+        self.tokenRequesterPrincipalName = tokenRequesterPrincipalName
+        self.issueTimestampMs = issueTimestampMs
+        self.expiryTimestampMs = expiryTimestampMs
+        self.maxTimestampMs = maxTimestampMs
+        self.tokenId = tokenId
+        self.hmac = hmac
+        self.throttleTimeMs = throttleTimeMs
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -15,6 +15,12 @@ package struct CreatePartitionsRequest: RequestMessage {
 
     package init() {}
 
+    package init(topics: [CreatePartitionsTopic] = [], timeoutMs: Int32 = 0, validateOnly: Bool = false) {
+        self.topics = topics
+        self.timeoutMs = timeoutMs
+        self.validateOnly = validateOnly
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -53,6 +59,10 @@ package struct CreatePartitionsRequest: RequestMessage {
 
         package init() {}
 
+        package init(brokerIds: [Int32] = []) {
+            self.brokerIds = brokerIds
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
@@ -89,6 +99,12 @@ package struct CreatePartitionsRequest: RequestMessage {
         package var assignments: [CreatePartitionsAssignment]? = []
 
         package init() {}
+
+        package init(name: String = "", count: Int32 = 0, assignments: [CreatePartitionsAssignment]? = []) {
+            self.name = name
+            self.count = count
+            self.assignments = assignments
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -136,6 +152,11 @@ package struct CreatePartitionsResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, results: [CreatePartitionsTopicResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.results = results
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -180,6 +201,12 @@ package struct CreatePartitionsResponse: ResponseMessage {
         package var errorMessage: String? = nil
 
         package init() {}
+
+        package init(name: String = "", errorCode: Int16 = 0, errorMessage: String? = nil) {
+            self.name = name
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -16,6 +16,12 @@ package struct CreateTopicsRequest: RequestMessage {
 
     package init() {}
 
+    package init(topics: [CreatableTopic] = [], timeoutMs: Int32 = 60000, validateOnly: Bool = false) {
+        self.topics = topics
+        self.timeoutMs = timeoutMs
+        self.validateOnly = validateOnly
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 5
@@ -63,6 +69,11 @@ package struct CreateTopicsRequest: RequestMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, brokerIds: [Int32] = []) {
+            self.partitionIndex = partitionIndex
+            self.brokerIds = brokerIds
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 5
@@ -103,6 +114,14 @@ package struct CreateTopicsRequest: RequestMessage {
         package var configs: [CreatableTopicConfig] = []
 
         package init() {}
+
+        package init(name: String = "", numPartitions: Int32 = 0, replicationFactor: Int16 = 0, assignments: [CreatableReplicaAssignment] = [], configs: [CreatableTopicConfig] = []) {
+            self.name = name
+            self.numPartitions = numPartitions
+            self.replicationFactor = replicationFactor
+            self.assignments = assignments
+            self.configs = configs
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -150,6 +169,11 @@ package struct CreateTopicsRequest: RequestMessage {
 
         package init() {}
 
+        package init(name: String = "", value: String? = "") {
+            self.name = name
+            self.value = value
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 5
@@ -193,6 +217,11 @@ package struct CreateTopicsResponse: ResponseMessage {
     package var topics: [CreatableTopicResult] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, topics: [CreatableTopicResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.topics = topics
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -248,6 +277,14 @@ package struct CreateTopicsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(name: String = "", value: String? = "", readOnly: Bool = false, configSource: Int8 = -1, isSensitive: Bool = false) {
+            self.name = name
+            self.value = value
+            self.readOnly = readOnly
+            self.configSource = configSource
+            self.isSensitive = isSensitive
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "CreateTopicsResponse.topics.configs.name")
@@ -288,6 +325,17 @@ package struct CreateTopicsResponse: ResponseMessage {
         package var configs: [CreatableTopicConfigs]? = []  // 5+
 
         package init() {}
+
+        package init(name: String = "", topicId: UUID128 = UUID128.zero, errorCode: Int16 = 0, errorMessage: String? = "", topicConfigErrorCode: Int16 = 0, numPartitions: Int32 = -1, replicationFactor: Int16 = -1, configs: [CreatableTopicConfigs]? = []) {
+            self.name = name
+            self.topicId = topicId
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.topicConfigErrorCode = topicConfigErrorCode
+            self.numPartitions = numPartitions
+            self.replicationFactor = replicationFactor
+            self.configs = configs
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -13,6 +13,10 @@ package struct DeleteGroupsRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupsNames: [String] = []) {
+        self.groupsNames = groupsNames
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -52,6 +56,11 @@ package struct DeleteGroupsResponse: ResponseMessage {
     package var results: [DeletableGroupResult] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, results: [DeletableGroupResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.results = results
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -97,6 +106,12 @@ package struct DeleteGroupsResponse: ResponseMessage {
         package var errorMessage: String? = nil  // 3+
 
         package init() {}
+
+        package init(groupId: String = "", errorCode: Int16 = 0, errorMessage: String? = nil) {
+            self.groupId = groupId
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

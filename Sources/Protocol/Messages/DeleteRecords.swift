@@ -14,6 +14,11 @@ package struct DeleteRecordsRequest: RequestMessage {
 
     package init() {}
 
+    package init(topics: [DeleteRecordsTopic] = [], timeoutMs: Int32 = 0) {
+        self.topics = topics
+        self.timeoutMs = timeoutMs
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -51,6 +56,11 @@ package struct DeleteRecordsRequest: RequestMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, offset: Int64 = 0) {
+            self.partitionIndex = partitionIndex
+            self.offset = offset
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
@@ -87,6 +97,11 @@ package struct DeleteRecordsRequest: RequestMessage {
         package var partitions: [DeleteRecordsPartition] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [DeleteRecordsPartition] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -131,6 +146,11 @@ package struct DeleteRecordsResponse: ResponseMessage {
     package var topics: [DeleteRecordsTopicResult] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, topics: [DeleteRecordsTopicResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.topics = topics
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -179,6 +199,12 @@ package struct DeleteRecordsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, lowWatermark: Int64 = 0, errorCode: Int16 = 0) {
+            self.partitionIndex = partitionIndex
+            self.lowWatermark = lowWatermark
+            self.errorCode = errorCode
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
@@ -217,6 +243,11 @@ package struct DeleteRecordsResponse: ResponseMessage {
         package var partitions: [DeleteRecordsPartitionResult] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [DeleteRecordsPartitionResult] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

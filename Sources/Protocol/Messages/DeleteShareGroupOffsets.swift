@@ -15,6 +15,11 @@ package struct DeleteShareGroupOffsetsRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String = "", topics: [DeleteShareGroupOffsetsRequestTopic] = []) {
+        self.groupId = groupId
+        self.topics = topics
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "DeleteShareGroupOffsetsRequest.groupId")
@@ -41,6 +46,10 @@ package struct DeleteShareGroupOffsetsRequest: RequestMessage {
         package var topicName: String = ""
 
         package init() {}
+
+        package init(topicName: String = "") {
+            self.topicName = topicName
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -74,6 +83,13 @@ package struct DeleteShareGroupOffsetsResponse: ResponseMessage {
     package var responses: [DeleteShareGroupOffsetsResponseTopic] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, responses: [DeleteShareGroupOffsetsResponseTopic] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.responses = responses
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -116,6 +132,13 @@ package struct DeleteShareGroupOffsetsResponse: ResponseMessage {
         package var errorMessage: String? = nil
 
         package init() {}
+
+        package init(topicName: String = "", topicId: UUID128 = UUID128.zero, errorCode: Int16 = 0, errorMessage: String? = nil) {
+            self.topicName = topicName
+            self.topicId = topicId
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

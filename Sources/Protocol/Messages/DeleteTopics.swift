@@ -16,6 +16,12 @@ package struct DeleteTopicsRequest: RequestMessage {
 
     package init() {}
 
+    package init(topics: [DeleteTopicState] = [], topicNames: [String] = [], timeoutMs: Int32 = 0) {
+        self.topics = topics
+        self.topicNames = topicNames
+        self.timeoutMs = timeoutMs
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
@@ -69,6 +75,11 @@ package struct DeleteTopicsRequest: RequestMessage {
 
         package init() {}
 
+        package init(name: String? = nil, topicId: UUID128 = UUID128.zero) {
+            self.name = name
+            self.topicId = topicId
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readNullableString(frame, &at, flexible: true, "DeleteTopicsRequest.topics.name")
@@ -101,6 +112,11 @@ package struct DeleteTopicsResponse: ResponseMessage {
     package var responses: [DeletableTopicResult] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, responses: [DeletableTopicResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.responses = responses
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -154,6 +170,13 @@ package struct DeleteTopicsResponse: ResponseMessage {
         package var errorMessage: String? = nil  // 5+
 
         package init() {}
+
+        package init(name: String? = "", topicId: UUID128 = UUID128.zero, errorCode: Int16 = 0, errorMessage: String? = nil) {
+            self.name = name
+            self.topicId = topicId
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

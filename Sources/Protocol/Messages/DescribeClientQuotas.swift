@@ -14,6 +14,11 @@ package struct DescribeClientQuotasRequest: RequestMessage {
 
     package init() {}
 
+    package init(components: [ComponentData] = [], strict: Bool = false) {
+        self.components = components
+        self.strict = strict
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
@@ -51,6 +56,12 @@ package struct DescribeClientQuotasRequest: RequestMessage {
         package var match: String? = ""
 
         package init() {}
+
+        package init(entityType: String = "", matchType: Int8 = 0, match: String? = "") {
+            self.entityType = entityType
+            self.matchType = matchType
+            self.match = match
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -100,6 +111,13 @@ package struct DescribeClientQuotasResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = "", entries: [EntryData]? = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.entries = entries
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
@@ -147,6 +165,11 @@ package struct DescribeClientQuotasResponse: ResponseMessage {
 
         package init() {}
 
+        package init(entityType: String = "", entityName: String? = "") {
+            self.entityType = entityType
+            self.entityName = entityName
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
@@ -186,6 +209,11 @@ package struct DescribeClientQuotasResponse: ResponseMessage {
 
         package init() {}
 
+        package init(entity: [EntityData] = [], values: [ValueData] = []) {
+            self.entity = entity
+            self.values = values
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
@@ -224,6 +252,11 @@ package struct DescribeClientQuotasResponse: ResponseMessage {
         package var value: Double = 0
 
         package init() {}
+
+        package init(key: String = "", value: Double = 0) {
+            self.key = key
+            self.value = value
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -15,8 +15,23 @@ package struct DescribeClusterRequest: RequestMessage {
     package var includeStatistics: Bool = false
     package var trafficSeconds: Int32 = 0
     package var clientsOfTopic: String = ""
+    package var includeRates: Bool = false
+    package var partitionRatesOf: [String] = []
+    package var historyOfGroup: String = ""
 
     package init() {}
+
+    package init(includeClusterAuthorizedOperations: Bool = false, endpointType: Int8 = 1, includeFencedBrokers: Bool = false, includeStatistics: Bool = false, trafficSeconds: Int32 = 0, clientsOfTopic: String = "", includeRates: Bool = false, partitionRatesOf: [String] = [], historyOfGroup: String = "") {
+        self.includeClusterAuthorizedOperations = includeClusterAuthorizedOperations
+        self.endpointType = endpointType
+        self.includeFencedBrokers = includeFencedBrokers
+        self.includeStatistics = includeStatistics
+        self.trafficSeconds = trafficSeconds
+        self.clientsOfTopic = clientsOfTopic
+        self.includeRates = includeRates
+        self.partitionRatesOf = partitionRatesOf
+        self.historyOfGroup = historyOfGroup
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -36,6 +51,12 @@ package struct DescribeClusterRequest: RequestMessage {
                 self.trafficSeconds = try readInt32(frame, &at, "DescribeClusterRequest.trafficSeconds")
             case 9002:
                 self.clientsOfTopic = try readString(frame, &at, flexible: true, "DescribeClusterRequest.clientsOfTopic")
+            case 9010:
+                self.includeRates = try readBool(frame, &at, "DescribeClusterRequest.includeRates")
+            case 9011:
+                self.partitionRatesOf = try readStrings(frame, &at, flexible: true, "DescribeClusterRequest.partitionRatesOf")
+            case 9012:
+                self.historyOfGroup = try readString(frame, &at, flexible: true, "DescribeClusterRequest.historyOfGroup")
             default:
                 at = tag.end
             }
@@ -63,6 +84,15 @@ package struct DescribeClusterRequest: RequestMessage {
         if !self.clientsOfTopic.isEmpty {
             size += taggedFieldSize(9002, byteCount: stringSize(self.clientsOfTopic, flexible: true))
         }
+        if self.includeRates {
+            size += taggedFieldSize(9010, byteCount: 1)
+        }
+        if !self.partitionRatesOf.isEmpty {
+            size += taggedFieldSize(9011, byteCount: stringsSize(self.partitionRatesOf, flexible: true))
+        }
+        if !self.historyOfGroup.isEmpty {
+            size += taggedFieldSize(9012, byteCount: stringSize(self.historyOfGroup, flexible: true))
+        }
         return size
     }
 
@@ -79,6 +109,9 @@ package struct DescribeClusterRequest: RequestMessage {
         if self.includeStatistics { tags += 1 }
         if self.trafficSeconds != 0 { tags += 1 }
         if !self.clientsOfTopic.isEmpty { tags += 1 }
+        if self.includeRates { tags += 1 }
+        if !self.partitionRatesOf.isEmpty { tags += 1 }
+        if !self.historyOfGroup.isEmpty { tags += 1 }
         writeUVarint(tags, out, &at)
         if self.includeStatistics {
             writeTag(9000, byteCount: 1, out, &at)
@@ -91,6 +124,18 @@ package struct DescribeClusterRequest: RequestMessage {
         if !self.clientsOfTopic.isEmpty {
             writeTag(9002, byteCount: stringSize(self.clientsOfTopic, flexible: true), out, &at)
             writeString(self.clientsOfTopic, out, &at, flexible: true)
+        }
+        if self.includeRates {
+            writeTag(9010, byteCount: 1, out, &at)
+            writeBool(self.includeRates, out, &at)
+        }
+        if !self.partitionRatesOf.isEmpty {
+            writeTag(9011, byteCount: stringsSize(self.partitionRatesOf, flexible: true), out, &at)
+            writeStrings(self.partitionRatesOf, out, &at, flexible: true)
+        }
+        if !self.historyOfGroup.isEmpty {
+            writeTag(9012, byteCount: stringSize(self.historyOfGroup, flexible: true), out, &at)
+            writeString(self.historyOfGroup, out, &at, flexible: true)
         }
     }
 }
@@ -115,6 +160,22 @@ package struct DescribeClusterResponse: ResponseMessage {
     package var ignoredConfigs: [IgnoredConfig] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, endpointType: Int8 = 1, clusterId: String = "", controllerId: Int32 = -1, brokers: [DescribeClusterBroker] = [], clusterAuthorizedOperations: Int32 = -2147483648, statistics: Statistics = Statistics(), faults: [Fault] = [], unresolvedTails: UnresolvedTails = UnresolvedTails(), featureProblems: [FeatureProblem] = [], ignoredConfigs: [IgnoredConfig] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.endpointType = endpointType
+        self.clusterId = clusterId
+        self.controllerId = controllerId
+        self.brokers = brokers
+        self.clusterAuthorizedOperations = clusterAuthorizedOperations
+        self.statistics = statistics
+        self.faults = faults
+        self.unresolvedTails = unresolvedTails
+        self.featureProblems = featureProblems
+        self.ignoredConfigs = ignoredConfigs
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -222,6 +283,49 @@ package struct DescribeClusterResponse: ResponseMessage {
         if self.errorCode != 0 { visit(self.errorCode) }
     }
 
+    package struct BacklogSample: Message, Equatable {
+        package var ageMs: Int64 = 0
+        package var waiting: Int64 = 0
+        package var scheduled: Int64 = 0
+        package var inFlight: Int64 = 0
+        package var oldestMs: Int64 = 0
+
+        package init() {}
+
+        package init(ageMs: Int64 = 0, waiting: Int64 = 0, scheduled: Int64 = 0, inFlight: Int64 = 0, oldestMs: Int64 = 0) {
+            self.ageMs = ageMs
+            self.waiting = waiting
+            self.scheduled = scheduled
+            self.inFlight = inFlight
+            self.oldestMs = oldestMs
+        }
+
+        @_optimize(none)
+        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
+            self.ageMs = try readInt64(frame, &at, "DescribeClusterResponse.statistics.backlog.ageMs")
+            self.waiting = try readInt64(frame, &at, "DescribeClusterResponse.statistics.backlog.waiting")
+            self.scheduled = try readInt64(frame, &at, "DescribeClusterResponse.statistics.backlog.scheduled")
+            self.inFlight = try readInt64(frame, &at, "DescribeClusterResponse.statistics.backlog.inFlight")
+            self.oldestMs = try readInt64(frame, &at, "DescribeClusterResponse.statistics.backlog.oldestMs")
+            try skipTags(frame, &at, "DescribeClusterResponse.statistics.backlog")
+        }
+
+        @_optimize(none)
+        package func size(version: Int16) -> Int {
+            return 41
+        }
+
+        @_optimize(none)
+        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
+            writeInt64(self.ageMs, out, &at)
+            writeInt64(self.waiting, out, &at)
+            writeInt64(self.scheduled, out, &at)
+            writeInt64(self.inFlight, out, &at)
+            writeInt64(self.oldestMs, out, &at)
+            writeUVarint(0, out, &at)
+        }
+    }
+
     package struct ClientRates: Message, Equatable {
         package var clientId: String = ""
         package var principal: String = ""
@@ -230,6 +334,14 @@ package struct DescribeClusterResponse: ResponseMessage {
         package var fetchedBytesPerSecond: Double = 0
 
         package init() {}
+
+        package init(clientId: String = "", principal: String = "", host: String = "", producedBytesPerSecond: Double = 0, fetchedBytesPerSecond: Double = 0) {
+            self.clientId = clientId
+            self.principal = principal
+            self.host = host
+            self.producedBytesPerSecond = producedBytesPerSecond
+            self.fetchedBytesPerSecond = fetchedBytesPerSecond
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -269,6 +381,14 @@ package struct DescribeClusterResponse: ResponseMessage {
         package var isFenced: Bool = false  // 2+
 
         package init() {}
+
+        package init(brokerId: Int32 = 0, host: String = "", port: Int32 = 0, rack: String? = nil, isFenced: Bool = false) {
+            self.brokerId = brokerId
+            self.host = host
+            self.port = port
+            self.rack = rack
+            self.isFenced = isFenced
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -316,6 +436,14 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         package init() {}
 
+        package init(nodeId: Int32 = 0, cause: String = "", detail: String = "", isDemoted: Bool = false, isRecovering: Bool = false) {
+            self.nodeId = nodeId
+            self.cause = cause
+            self.detail = detail
+            self.isDemoted = isDemoted
+            self.isRecovering = isRecovering
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.nodeId = try readInt32(frame, &at, "DescribeClusterResponse.faults.nodeId")
@@ -351,6 +479,12 @@ package struct DescribeClusterResponse: ResponseMessage {
         package var remedy: String = ""
 
         package init() {}
+
+        package init(code: String = "", message: String = "", remedy: String = "") {
+            self.code = code
+            self.message = message
+            self.remedy = remedy
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -393,11 +527,47 @@ package struct DescribeClusterResponse: ResponseMessage {
         }
     }
 
+    package struct FollowerWait: Message, Equatable {
+        package var brokerId: Int32 = 0
+        package var waitMs: Int64 = 0
+
+        package init() {}
+
+        package init(brokerId: Int32 = 0, waitMs: Int64 = 0) {
+            self.brokerId = brokerId
+            self.waitMs = waitMs
+        }
+
+        @_optimize(none)
+        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
+            self.brokerId = try readInt32(frame, &at, "DescribeClusterResponse.statistics.traffic.followerWaits.brokerId")
+            self.waitMs = try readInt64(frame, &at, "DescribeClusterResponse.statistics.traffic.followerWaits.waitMs")
+            try skipTags(frame, &at, "DescribeClusterResponse.statistics.traffic.followerWaits")
+        }
+
+        @_optimize(none)
+        package func size(version: Int16) -> Int {
+            return 13
+        }
+
+        @_optimize(none)
+        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
+            writeInt32(self.brokerId, out, &at)
+            writeInt64(self.waitMs, out, &at)
+            writeUVarint(0, out, &at)
+        }
+    }
+
     package struct IgnoredConfig: Message {
         package var scope: String = ""
         package var name: String = ""
 
         package init() {}
+
+        package init(scope: String = "", name: String = "") {
+            self.scope = scope
+            self.name = name
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -422,6 +592,47 @@ package struct DescribeClusterResponse: ResponseMessage {
         }
     }
 
+    package struct Rate: Message, Equatable {
+        package var topic: String = ""
+        package var partition: Int32 = -1
+        package var producedBytesPerSecond: Int64 = 0
+        package var fetchedBytesPerSecond: Int64 = 0
+
+        package init() {}
+
+        package init(topic: String = "", partition: Int32 = -1, producedBytesPerSecond: Int64 = 0, fetchedBytesPerSecond: Int64 = 0) {
+            self.topic = topic
+            self.partition = partition
+            self.producedBytesPerSecond = producedBytesPerSecond
+            self.fetchedBytesPerSecond = fetchedBytesPerSecond
+        }
+
+        @_optimize(none)
+        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
+            self.topic = try readString(frame, &at, flexible: true, "DescribeClusterResponse.statistics.rates.topic")
+            self.partition = try readInt32(frame, &at, "DescribeClusterResponse.statistics.rates.partition")
+            self.producedBytesPerSecond = try readInt64(frame, &at, "DescribeClusterResponse.statistics.rates.producedBytesPerSecond")
+            self.fetchedBytesPerSecond = try readInt64(frame, &at, "DescribeClusterResponse.statistics.rates.fetchedBytesPerSecond")
+            try skipTags(frame, &at, "DescribeClusterResponse.statistics.rates")
+        }
+
+        @_optimize(none)
+        package func size(version: Int16) -> Int {
+            var size: Int = 21
+            size += stringSize(self.topic, flexible: true)
+            return size
+        }
+
+        @_optimize(none)
+        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
+            writeString(self.topic, out, &at, flexible: true)
+            writeInt32(self.partition, out, &at)
+            writeInt64(self.producedBytesPerSecond, out, &at)
+            writeInt64(self.fetchedBytesPerSecond, out, &at)
+            writeUVarint(0, out, &at)
+        }
+    }
+
     package struct Statistics: Message, Equatable {
         package var timeMs: Int64 = 0
         package var logBytes: Int64 = 0
@@ -430,8 +641,24 @@ package struct DescribeClusterResponse: ResponseMessage {
         package var fullDirectories: [String] = []
         package var traffic: [TrafficSample] = []
         package var clients: [ClientRates] = []
+        package var hasRates: Bool = false
+        package var rates: [Rate] = []
+        package var backlog: [BacklogSample] = []
 
         package init() {}
+
+        package init(timeMs: Int64 = 0, logBytes: Int64 = 0, connections: Int64 = 0, lowDirectories: [String] = [], fullDirectories: [String] = [], traffic: [TrafficSample] = [], clients: [ClientRates] = [], hasRates: Bool = false, rates: [Rate] = [], backlog: [BacklogSample] = []) {
+            self.timeMs = timeMs
+            self.logBytes = logBytes
+            self.connections = connections
+            self.lowDirectories = lowDirectories
+            self.fullDirectories = fullDirectories
+            self.traffic = traffic
+            self.clients = clients
+            self.hasRates = hasRates
+            self.rates = rates
+            self.backlog = backlog
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -442,7 +669,20 @@ package struct DescribeClusterResponse: ResponseMessage {
             self.fullDirectories = try readStrings(frame, &at, flexible: true, "DescribeClusterResponse.statistics.fullDirectories")
             self.traffic = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 34, "DescribeClusterResponse.statistics.traffic")
             self.clients = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 20, "DescribeClusterResponse.statistics.clients")
-            try skipTags(frame, &at, "DescribeClusterResponse.statistics")
+            var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeClusterResponse.statistics")
+            while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeClusterResponse.statistics") {
+                switch tag.number {
+                case 0:
+                    self.hasRates = try readBool(frame, &at, "DescribeClusterResponse.statistics.hasRates")
+                case 1:
+                    self.rates = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 22, "DescribeClusterResponse.statistics.rates")
+                case 2:
+                    self.backlog = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 41, "DescribeClusterResponse.statistics.backlog")
+                default:
+                    at = tag.end
+                }
+                try checkEnd(of: tag, at, "DescribeClusterResponse.statistics")
+            }
         }
 
         @_optimize(none)
@@ -452,6 +692,15 @@ package struct DescribeClusterResponse: ResponseMessage {
             size += stringsSize(self.fullDirectories, flexible: true)
             size += arraySize(self.traffic, version: version, flexible: true)
             size += arraySize(self.clients, version: version, flexible: true)
+            if self.hasRates {
+                size += taggedFieldSize(0, byteCount: 1)
+            }
+            if !self.rates.isEmpty {
+                size += taggedFieldSize(1, byteCount: arraySize(self.rates, version: version, flexible: true))
+            }
+            if !self.backlog.isEmpty {
+                size += taggedFieldSize(2, byteCount: arraySize(self.backlog, version: version, flexible: true))
+            }
             return size
         }
 
@@ -464,7 +713,23 @@ package struct DescribeClusterResponse: ResponseMessage {
             writeStrings(self.fullDirectories, out, &at, flexible: true)
             writeArray(self.traffic, out, &at, version: version, flexible: true)
             writeArray(self.clients, out, &at, version: version, flexible: true)
-            writeUVarint(0, out, &at)
+            var tags: UInt32 = 0
+            if self.hasRates { tags += 1 }
+            if !self.rates.isEmpty { tags += 1 }
+            if !self.backlog.isEmpty { tags += 1 }
+            writeUVarint(tags, out, &at)
+            if self.hasRates {
+                writeTag(0, byteCount: 1, out, &at)
+                writeBool(self.hasRates, out, &at)
+            }
+            if !self.rates.isEmpty {
+                writeTag(1, byteCount: arraySize(self.rates, version: version, flexible: true), out, &at)
+                writeArray(self.rates, out, &at, version: version, flexible: true)
+            }
+            if !self.backlog.isEmpty {
+                writeTag(2, byteCount: arraySize(self.backlog, version: version, flexible: true), out, &at)
+                writeArray(self.backlog, out, &at, version: version, flexible: true)
+            }
         }
     }
 
@@ -474,8 +739,20 @@ package struct DescribeClusterResponse: ResponseMessage {
         package var producedRecords: Int64 = 0
         package var fetchedBytes: Int64 = 0
         package var latencyCounts: [Int32] = []
+        package var phaseNanoseconds: [Int64] = []
+        package var followerWaits: [FollowerWait] = []
 
         package init() {}
+
+        package init(second: Int64 = 0, producedBytes: Int64 = 0, producedRecords: Int64 = 0, fetchedBytes: Int64 = 0, latencyCounts: [Int32] = [], phaseNanoseconds: [Int64] = [], followerWaits: [FollowerWait] = []) {
+            self.second = second
+            self.producedBytes = producedBytes
+            self.producedRecords = producedRecords
+            self.fetchedBytes = fetchedBytes
+            self.latencyCounts = latencyCounts
+            self.phaseNanoseconds = phaseNanoseconds
+            self.followerWaits = followerWaits
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -484,13 +761,30 @@ package struct DescribeClusterResponse: ResponseMessage {
             self.producedRecords = try readInt64(frame, &at, "DescribeClusterResponse.statistics.traffic.producedRecords")
             self.fetchedBytes = try readInt64(frame, &at, "DescribeClusterResponse.statistics.traffic.fetchedBytes")
             self.latencyCounts = try readIntegers(frame, &at, flexible: true, "DescribeClusterResponse.statistics.traffic.latencyCounts")
-            try skipTags(frame, &at, "DescribeClusterResponse.statistics.traffic")
+            var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeClusterResponse.statistics.traffic")
+            while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeClusterResponse.statistics.traffic") {
+                switch tag.number {
+                case 0:
+                    self.phaseNanoseconds = try readIntegers(frame, &at, flexible: true, "DescribeClusterResponse.statistics.traffic.phaseNanoseconds")
+                case 1:
+                    self.followerWaits = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 13, "DescribeClusterResponse.statistics.traffic.followerWaits")
+                default:
+                    at = tag.end
+                }
+                try checkEnd(of: tag, at, "DescribeClusterResponse.statistics.traffic")
+            }
         }
 
         @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 33
             size += integersSize(self.latencyCounts, flexible: true)
+            if !self.phaseNanoseconds.isEmpty {
+                size += taggedFieldSize(0, byteCount: integersSize(self.phaseNanoseconds, flexible: true))
+            }
+            if !self.followerWaits.isEmpty {
+                size += taggedFieldSize(1, byteCount: arraySize(self.followerWaits, version: version, flexible: true))
+            }
             return size
         }
 
@@ -501,7 +795,18 @@ package struct DescribeClusterResponse: ResponseMessage {
             writeInt64(self.producedRecords, out, &at)
             writeInt64(self.fetchedBytes, out, &at)
             writeIntegers(self.latencyCounts, out, &at, flexible: true)
-            writeUVarint(0, out, &at)
+            var tags: UInt32 = 0
+            if !self.phaseNanoseconds.isEmpty { tags += 1 }
+            if !self.followerWaits.isEmpty { tags += 1 }
+            writeUVarint(tags, out, &at)
+            if !self.phaseNanoseconds.isEmpty {
+                writeTag(0, byteCount: integersSize(self.phaseNanoseconds, flexible: true), out, &at)
+                writeIntegers(self.phaseNanoseconds, out, &at, flexible: true)
+            }
+            if !self.followerWaits.isEmpty {
+                writeTag(1, byteCount: arraySize(self.followerWaits, version: version, flexible: true), out, &at)
+                writeArray(self.followerWaits, out, &at, version: version, flexible: true)
+            }
         }
     }
 
@@ -510,6 +815,11 @@ package struct DescribeClusterResponse: ResponseMessage {
         package var paths: [String] = []
 
         package init() {}
+
+        package init(total: Int32 = 0, paths: [String] = []) {
+            self.total = total
+            self.paths = paths
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

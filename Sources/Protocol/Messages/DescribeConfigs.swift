@@ -15,6 +15,12 @@ package struct DescribeConfigsRequest: RequestMessage {
 
     package init() {}
 
+    package init(resources: [DescribeConfigsResource] = [], includeSynonyms: Bool = false, includeDocumentation: Bool = false) {
+        self.resources = resources
+        self.includeSynonyms = includeSynonyms
+        self.includeDocumentation = includeDocumentation
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
@@ -71,6 +77,12 @@ package struct DescribeConfigsRequest: RequestMessage {
 
         package init() {}
 
+        package init(resourceType: Int8 = 0, resourceName: String = "", configurationKeys: [String]? = []) {
+            self.resourceType = resourceType
+            self.resourceName = resourceName
+            self.configurationKeys = configurationKeys
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
@@ -116,6 +128,11 @@ package struct DescribeConfigsResponse: ResponseMessage {
     package var results: [DescribeConfigsResult] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, results: [DescribeConfigsResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.results = results
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -166,6 +183,17 @@ package struct DescribeConfigsResponse: ResponseMessage {
         package var documentation: String? = ""  // 3+
 
         package init() {}
+
+        package init(name: String = "", value: String? = "", readOnly: Bool = false, configSource: Int8 = -1, isSensitive: Bool = false, synonyms: [DescribeConfigsSynonym] = [], configType: Int8 = 0, documentation: String? = "") {
+            self.name = name
+            self.value = value
+            self.readOnly = readOnly
+            self.configSource = configSource
+            self.isSensitive = isSensitive
+            self.synonyms = synonyms
+            self.configType = configType
+            self.documentation = documentation
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -243,6 +271,14 @@ package struct DescribeConfigsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(errorCode: Int16 = 0, errorMessage: String? = "", resourceType: Int8 = 0, resourceName: String = "", configs: [DescribeConfigsResourceResult] = []) {
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.resourceType = resourceType
+            self.resourceName = resourceName
+            self.configs = configs
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
@@ -289,6 +325,12 @@ package struct DescribeConfigsResponse: ResponseMessage {
         package var source: Int8 = 0
 
         package init() {}
+
+        package init(name: String = "", value: String? = "", source: Int8 = 0) {
+            self.name = name
+            self.value = value
+            self.source = source
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

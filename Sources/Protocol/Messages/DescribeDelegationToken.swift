@@ -13,6 +13,10 @@ package struct DescribeDelegationTokenRequest: RequestMessage {
 
     package init() {}
 
+    package init(owners: [DescribeDelegationTokenOwner]? = []) {
+        self.owners = owners
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -47,6 +51,11 @@ package struct DescribeDelegationTokenRequest: RequestMessage {
         package var principalName: String = ""
 
         package init() {}
+
+        package init(principalType: String = "", principalName: String = "") {
+            self.principalType = principalType
+            self.principalName = principalName
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -92,6 +101,12 @@ package struct DescribeDelegationTokenResponse: ResponseMessage {
     package var throttleTimeMs: Int32 = 0
 
     package init() {}
+
+    package init(errorCode: Int16 = 0, tokens: [DescribedDelegationToken] = [], throttleTimeMs: Int32 = 0) {
+        self.errorCode = errorCode
+        self.tokens = tokens
+        self.throttleTimeMs = throttleTimeMs
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -144,6 +159,19 @@ package struct DescribeDelegationTokenResponse: ResponseMessage {
         package var renewers: [DescribedDelegationTokenRenewer] = []
 
         package init() {}
+
+        package init(principalType: String = "", principalName: String = "", tokenRequesterPrincipalType: String = "", tokenRequesterPrincipalName: String = "", issueTimestamp: Int64 = 0, expiryTimestamp: Int64 = 0, maxTimestamp: Int64 = 0, tokenId: String = "", hmac: [UInt8] = [], renewers: [DescribedDelegationTokenRenewer] = []) {
+            self.principalType = principalType
+            self.principalName = principalName
+            self.tokenRequesterPrincipalType = tokenRequesterPrincipalType
+            self.tokenRequesterPrincipalName = tokenRequesterPrincipalName
+            self.issueTimestamp = issueTimestamp
+            self.expiryTimestamp = expiryTimestamp
+            self.maxTimestamp = maxTimestamp
+            self.tokenId = tokenId
+            self.hmac = hmac
+            self.renewers = renewers
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -212,6 +240,11 @@ package struct DescribeDelegationTokenResponse: ResponseMessage {
         package var principalName: String = ""
 
         package init() {}
+
+        package init(principalType: String = "", principalName: String = "") {
+            self.principalType = principalType
+            self.principalName = principalName
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

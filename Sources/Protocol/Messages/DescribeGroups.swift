@@ -15,6 +15,12 @@ package struct DescribeGroupsRequest: RequestMessage {
 
     package init() {}
 
+    package init(groups: [String] = [], includeAuthorizedOperations: Bool = false, includeRebalances: Bool = false) {
+        self.groups = groups
+        self.includeAuthorizedOperations = includeAuthorizedOperations
+        self.includeRebalances = includeRebalances
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 5
@@ -83,6 +89,11 @@ package struct DescribeGroupsResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, groups: [DescribedGroup] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.groups = groups
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 5
@@ -140,6 +151,18 @@ package struct DescribeGroupsResponse: ResponseMessage {
         package var rebalances: [Rebalance] = []  // 5+
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, errorMessage: String? = nil, groupId: String = "", groupState: String = "", protocolType: String = "", protocolData: String = "", members: [DescribedGroupMember] = [], authorizedOperations: Int32 = -2147483648, rebalances: [Rebalance] = []) {
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.groupId = groupId
+            self.groupState = groupState
+            self.protocolType = protocolType
+            self.protocolData = protocolData
+            self.members = members
+            self.authorizedOperations = authorizedOperations
+            self.rebalances = rebalances
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -233,6 +256,15 @@ package struct DescribeGroupsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(memberId: String = "", groupInstanceId: String? = nil, clientId: String = "", clientHost: String = "", memberMetadata: [UInt8] = [], memberAssignment: [UInt8] = []) {
+            self.memberId = memberId
+            self.groupInstanceId = groupInstanceId
+            self.clientId = clientId
+            self.clientHost = clientHost
+            self.memberMetadata = memberMetadata
+            self.memberAssignment = memberAssignment
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 5
@@ -290,6 +322,12 @@ package struct DescribeGroupsResponse: ResponseMessage {
         package var cause: String = ""
 
         package init() {}
+
+        package init(epoch: Int32 = 0, time: Int64 = 0, cause: String = "") {
+            self.epoch = epoch
+            self.time = time
+            self.cause = cause
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

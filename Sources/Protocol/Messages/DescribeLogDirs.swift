@@ -13,6 +13,10 @@ package struct DescribeLogDirsRequest: RequestMessage {
 
     package init() {}
 
+    package init(topics: [DescribableLogDirTopic]? = []) {
+        self.topics = topics
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -47,6 +51,11 @@ package struct DescribeLogDirsRequest: RequestMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(topic: String = "", partitions: [Int32] = []) {
+            self.topic = topic
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -92,6 +101,12 @@ package struct DescribeLogDirsResponse: ResponseMessage {
     package var results: [DescribeLogDirsResult] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, results: [DescribeLogDirsResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.results = results
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -153,6 +168,16 @@ package struct DescribeLogDirsResponse: ResponseMessage {
         package var offsetsToDownload: Int64 = -1  // 2+
 
         package init() {}
+
+        package init(partitionIndex: Int32 = 0, partitionSize: Int64 = 0, offsetLag: Int64 = 0, isFutureKey: Bool = false, remoteBytes: Int64 = -1, uploadLagBytes: Int64 = -1, offsetsToDownload: Int64 = -1) {
+            self.partitionIndex = partitionIndex
+            self.partitionSize = partitionSize
+            self.offsetLag = offsetLag
+            self.isFutureKey = isFutureKey
+            self.remoteBytes = remoteBytes
+            self.uploadLagBytes = uploadLagBytes
+            self.offsetsToDownload = offsetsToDownload
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -237,6 +262,15 @@ package struct DescribeLogDirsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(errorCode: Int16 = 0, logDir: String = "", topics: [DescribeLogDirsTopic] = [], totalBytes: Int64 = -1, usableBytes: Int64 = -1, isCordoned: Bool = false) {
+            self.errorCode = errorCode
+            self.logDir = logDir
+            self.topics = topics
+            self.totalBytes = totalBytes
+            self.usableBytes = usableBytes
+            self.isCordoned = isCordoned
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
@@ -297,6 +331,11 @@ package struct DescribeLogDirsResponse: ResponseMessage {
         package var partitions: [DescribeLogDirsPartition] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [DescribeLogDirsPartition] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -13,6 +13,10 @@ package struct DescribeProducersRequest: RequestMessage {
 
     package init() {}
 
+    package init(topics: [TopicRequest] = []) {
+        self.topics = topics
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeProducersRequest.topics")
@@ -37,6 +41,11 @@ package struct DescribeProducersRequest: RequestMessage {
         package var partitionIndexes: [Int32] = []
 
         package init() {}
+
+        package init(name: String = "", partitionIndexes: [Int32] = []) {
+            self.name = name
+            self.partitionIndexes = partitionIndexes
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -71,6 +80,11 @@ package struct DescribeProducersResponse: ResponseMessage {
     package var topics: [TopicResponse] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, topics: [TopicResponse] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.topics = topics
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -110,6 +124,13 @@ package struct DescribeProducersResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, activeProducers: [ProducerState] = []) {
+            self.partitionIndex = partitionIndex
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.activeProducers = activeProducers
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "DescribeProducersResponse.topics.partitions.partitionIndex")
@@ -147,6 +168,15 @@ package struct DescribeProducersResponse: ResponseMessage {
 
         package init() {}
 
+        package init(producerId: Int64 = 0, producerEpoch: Int32 = 0, lastSequence: Int32 = -1, lastTimestamp: Int64 = -1, coordinatorEpoch: Int32 = 0, currentTxnStartOffset: Int64 = -1) {
+            self.producerId = producerId
+            self.producerEpoch = producerEpoch
+            self.lastSequence = lastSequence
+            self.lastTimestamp = lastTimestamp
+            self.coordinatorEpoch = coordinatorEpoch
+            self.currentTxnStartOffset = currentTxnStartOffset
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.producerId = try readInt64(frame, &at, "DescribeProducersResponse.topics.partitions.activeProducers.producerId")
@@ -180,6 +210,11 @@ package struct DescribeProducersResponse: ResponseMessage {
         package var partitions: [PartitionResponse] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [PartitionResponse] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -14,6 +14,10 @@ package struct DescribeQuorumRequest: RequestMessage {
 
     package init() {}
 
+    package init(topics: [TopicData] = []) {
+        self.topics = topics
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeQuorumRequest.topics")
@@ -38,6 +42,10 @@ package struct DescribeQuorumRequest: RequestMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0) {
+            self.partitionIndex = partitionIndex
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "DescribeQuorumRequest.topics.partitions.partitionIndex")
@@ -61,6 +69,11 @@ package struct DescribeQuorumRequest: RequestMessage {
         package var partitions: [PartitionData] = []
 
         package init() {}
+
+        package init(topicName: String = "", partitions: [PartitionData] = []) {
+            self.topicName = topicName
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -97,6 +110,13 @@ package struct DescribeQuorumResponse: ResponseMessage {
     package var nodes: [Node] = []  // 2+
 
     package init() {}
+
+    package init(errorCode: Int16 = 0, errorMessage: String? = "", topics: [TopicData] = [], nodes: [Node] = []) {
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.topics = topics
+        self.nodes = nodes
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -155,6 +175,12 @@ package struct DescribeQuorumResponse: ResponseMessage {
 
         package init() {}
 
+        package init(name: String = "", host: String = "", port: UInt16 = 0) {
+            self.name = name
+            self.host = host
+            self.port = port
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "DescribeQuorumResponse.nodes.listeners.name")
@@ -185,6 +211,11 @@ package struct DescribeQuorumResponse: ResponseMessage {
         package var listeners: [Listener] = []
 
         package init() {}
+
+        package init(nodeId: Int32 = 0, listeners: [Listener] = []) {
+            self.nodeId = nodeId
+            self.listeners = listeners
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -219,6 +250,17 @@ package struct DescribeQuorumResponse: ResponseMessage {
         package var observers: [ReplicaState] = []
 
         package init() {}
+
+        package init(partitionIndex: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = "", leaderId: Int32 = 0, leaderEpoch: Int32 = 0, highWatermark: Int64 = 0, currentVoters: [ReplicaState] = [], observers: [ReplicaState] = []) {
+            self.partitionIndex = partitionIndex
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.leaderId = leaderId
+            self.leaderEpoch = leaderEpoch
+            self.highWatermark = highWatermark
+            self.currentVoters = currentVoters
+            self.observers = observers
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -271,6 +313,14 @@ package struct DescribeQuorumResponse: ResponseMessage {
 
         package init() {}
 
+        package init(replicaId: Int32 = 0, replicaDirectoryId: UUID128 = UUID128.zero, logEndOffset: Int64 = 0, lastFetchTimestamp: Int64 = -1, lastCaughtUpTimestamp: Int64 = -1) {
+            self.replicaId = replicaId
+            self.replicaDirectoryId = replicaDirectoryId
+            self.logEndOffset = logEndOffset
+            self.lastFetchTimestamp = lastFetchTimestamp
+            self.lastCaughtUpTimestamp = lastCaughtUpTimestamp
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.replicaId = try readInt32(frame, &at, "DescribeQuorumResponse.ReplicaState.replicaId")
@@ -318,6 +368,11 @@ package struct DescribeQuorumResponse: ResponseMessage {
         package var partitions: [PartitionData] = []
 
         package init() {}
+
+        package init(topicName: String = "", partitions: [PartitionData] = []) {
+            self.topicName = topicName
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -19,6 +19,15 @@ package struct DescribeRestorePointsRequest: RequestMessage {
 
     package init() {}
 
+    package init(url: String = "", history: UUID128 = UUID128.zero, listsAll: Bool = false, point: String? = nil, timestamp: Int64 = -1, topic: String? = nil) {
+        self.url = url
+        self.history = history
+        self.listsAll = listsAll
+        self.point = point
+        self.timestamp = timestamp
+        self.topic = topic
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.url = try readString(frame, &at, flexible: true, "DescribeRestorePointsRequest.url")
@@ -62,6 +71,13 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
     package var points: [DescribedPoint] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, points: [DescribedPoint] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.points = points
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -107,6 +123,19 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
         package var topics: [PointTopic] = []
 
         package init() {}
+
+        package init(clusterId: String = "", history: UUID128 = UUID128.zero, name: String = "", timestamp: Int64 = 0, topicCount: Int32 = 0, remoteBytes: Int64 = 0, partitionsBehind: Int32 = 0, isExpired: Bool = false, warnings: [String] = [], topics: [PointTopic] = []) {
+            self.clusterId = clusterId
+            self.history = history
+            self.name = name
+            self.timestamp = timestamp
+            self.topicCount = topicCount
+            self.remoteBytes = remoteBytes
+            self.partitionsBehind = partitionsBehind
+            self.isExpired = isExpired
+            self.warnings = warnings
+            self.topics = topics
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -155,6 +184,11 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(name: String = "", value: String = "") {
+            self.name = name
+            self.value = value
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "DescribeRestorePointsResponse.points.topics.configs.name")
@@ -186,6 +220,14 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
         package var newestTimestamp: Int64 = 9223372036854775807
 
         package init() {}
+
+        package init(startOffset: Int64 = 0, endOffset: Int64 = 0, remoteBytes: Int64 = 0, firstSegmentTimestamp: Int64 = 9223372036854775807, newestTimestamp: Int64 = 9223372036854775807) {
+            self.startOffset = startOffset
+            self.endOffset = endOffset
+            self.remoteBytes = remoteBytes
+            self.firstSegmentTimestamp = firstSegmentTimestamp
+            self.newestTimestamp = newestTimestamp
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -246,6 +288,14 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
         package var partitions: [PointPartition] = []
 
         package init() {}
+
+        package init(name: String = "", topicId: UUID128 = UUID128.zero, replicationFactor: Int16 = 0, configs: [PointConfig] = [], partitions: [PointPartition] = []) {
+            self.name = name
+            self.topicId = topicId
+            self.replicationFactor = replicationFactor
+            self.configs = configs
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

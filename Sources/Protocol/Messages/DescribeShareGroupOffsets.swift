@@ -15,6 +15,11 @@ package struct DescribeShareGroupOffsetsRequest: RequestMessage {
 
     package init() {}
 
+    package init(groups: [DescribeShareGroupOffsetsRequestGroup] = [], includeCounts: Bool = false) {
+        self.groups = groups
+        self.includeCounts = includeCounts
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groups = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeShareGroupOffsetsRequest.groups")
@@ -58,6 +63,11 @@ package struct DescribeShareGroupOffsetsRequest: RequestMessage {
 
         package init() {}
 
+        package init(groupId: String = "", topics: [DescribeShareGroupOffsetsRequestTopic]? = []) {
+            self.groupId = groupId
+            self.topics = topics
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.groupId = try readString(frame, &at, flexible: true, "DescribeShareGroupOffsetsRequest.groups.groupId")
@@ -86,6 +96,11 @@ package struct DescribeShareGroupOffsetsRequest: RequestMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(topicName: String = "", partitions: [Int32] = []) {
+            self.topicName = topicName
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -120,6 +135,11 @@ package struct DescribeShareGroupOffsetsResponse: ResponseMessage {
     package var groups: [DescribeShareGroupOffsetsResponseGroup] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, groups: [DescribeShareGroupOffsetsResponseGroup] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.groups = groups
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -161,6 +181,13 @@ package struct DescribeShareGroupOffsetsResponse: ResponseMessage {
         package var errorMessage: String? = nil
 
         package init() {}
+
+        package init(groupId: String = "", topics: [DescribeShareGroupOffsetsResponseTopic] = [], errorCode: Int16 = 0, errorMessage: String? = nil) {
+            self.groupId = groupId
+            self.topics = topics
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -208,6 +235,24 @@ package struct DescribeShareGroupOffsetsResponse: ResponseMessage {
         package var nextDueTime: Int64 = -1
 
         package init() {}
+
+        package init(partitionIndex: Int32 = 0, startOffset: Int64 = 0, leaderEpoch: Int32 = 0, lag: Int64 = -1, errorCode: Int16 = 0, errorMessage: String? = nil, endOffset: Int64 = -1, waiting: Int64 = 0, scheduled: Int64 = 0, inFlight: Int64 = 0, deadLettersPending: Int64 = 0, dead: Int64 = 0, expired: Int64 = 0, oldestWaitingTime: Int64 = -1, nextDueTime: Int64 = -1) {
+            self.partitionIndex = partitionIndex
+            self.startOffset = startOffset
+            self.leaderEpoch = leaderEpoch
+            self.lag = lag
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.endOffset = endOffset
+            self.waiting = waiting
+            self.scheduled = scheduled
+            self.inFlight = inFlight
+            self.deadLettersPending = deadLettersPending
+            self.dead = dead
+            self.expired = expired
+            self.oldestWaitingTime = oldestWaitingTime
+            self.nextDueTime = nextDueTime
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -350,6 +395,12 @@ package struct DescribeShareGroupOffsetsResponse: ResponseMessage {
         package var partitions: [DescribeShareGroupOffsetsResponsePartition] = []
 
         package init() {}
+
+        package init(topicName: String = "", topicId: UUID128 = UUID128.zero, partitions: [DescribeShareGroupOffsetsResponsePartition] = []) {
+            self.topicName = topicName
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

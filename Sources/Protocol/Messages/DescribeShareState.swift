@@ -14,6 +14,10 @@ package struct DescribeShareStateRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String = "") {
+        self.groupId = groupId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "DescribeShareStateRequest.groupId")
@@ -43,6 +47,11 @@ package struct DescribeShareStateResponse: ResponseMessage {
     package var queues: [Queue] = []
 
     package init() {}
+
+    package init(errorCode: Int16 = 0, queues: [Queue] = []) {
+        self.errorCode = errorCode
+        self.queues = queues
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -85,6 +94,21 @@ package struct DescribeShareStateResponse: ResponseMessage {
         package var nextDueTime: Int64 = -1
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, partition: Int32 = 0, startOffset: Int64 = -1, endOffset: Int64 = -1, waiting: Int64 = 0, scheduled: Int64 = 0, inFlight: Int64 = 0, deadLettersPending: Int64 = 0, dead: Int64 = 0, expired: Int64 = 0, oldestWaitingTime: Int64 = -1, nextDueTime: Int64 = -1) {
+            self.topicId = topicId
+            self.partition = partition
+            self.startOffset = startOffset
+            self.endOffset = endOffset
+            self.waiting = waiting
+            self.scheduled = scheduled
+            self.inFlight = inFlight
+            self.deadLettersPending = deadLettersPending
+            self.dead = dead
+            self.expired = expired
+            self.oldestWaitingTime = oldestWaitingTime
+            self.nextDueTime = nextDueTime
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -16,6 +16,12 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
 
     package init() {}
 
+    package init(topics: [TopicRequest] = [], responsePartitionLimit: Int32 = 2000, cursor: Cursor? = nil) {
+        self.topics = topics
+        self.responsePartitionLimit = responsePartitionLimit
+        self.cursor = cursor
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 2, "DescribeTopicPartitionsRequest.topics")
@@ -46,6 +52,11 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
 
         package init() {}
 
+        package init(topicName: String = "", partitionIndex: Int32 = 0) {
+            self.topicName = topicName
+            self.partitionIndex = partitionIndex
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "DescribeTopicPartitionsRequest.cursor.topicName")
@@ -72,6 +83,10 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
         package var name: String = ""
 
         package init() {}
+
+        package init(name: String = "") {
+            self.name = name
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -104,6 +119,12 @@ package struct DescribeTopicPartitionsResponse: ResponseMessage {
     package var nextCursor: Cursor? = nil
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, topics: [DescribeTopicPartitionsResponseTopic] = [], nextCursor: Cursor? = nil) {
+        self.throttleTimeMs = throttleTimeMs
+        self.topics = topics
+        self.nextCursor = nextCursor
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -145,6 +166,11 @@ package struct DescribeTopicPartitionsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(topicName: String = "", partitionIndex: Int32 = 0) {
+            self.topicName = topicName
+            self.partitionIndex = partitionIndex
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "DescribeTopicPartitionsResponse.nextCursor.topicName")
@@ -179,6 +205,18 @@ package struct DescribeTopicPartitionsResponse: ResponseMessage {
         package var offlineReplicas: [Int32] = []
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, partitionIndex: Int32 = 0, leaderId: Int32 = 0, leaderEpoch: Int32 = -1, replicaNodes: [Int32] = [], isrNodes: [Int32] = [], eligibleLeaderReplicas: [Int32]? = nil, lastKnownElr: [Int32]? = nil, offlineReplicas: [Int32] = []) {
+            self.errorCode = errorCode
+            self.partitionIndex = partitionIndex
+            self.leaderId = leaderId
+            self.leaderEpoch = leaderEpoch
+            self.replicaNodes = replicaNodes
+            self.isrNodes = isrNodes
+            self.eligibleLeaderReplicas = eligibleLeaderReplicas
+            self.lastKnownElr = lastKnownElr
+            self.offlineReplicas = offlineReplicas
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -229,6 +267,15 @@ package struct DescribeTopicPartitionsResponse: ResponseMessage {
         package var topicAuthorizedOperations: Int32 = -2147483648
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, name: String? = "", topicId: UUID128 = UUID128.zero, isInternal: Bool = false, partitions: [DescribeTopicPartitionsResponsePartition] = [], topicAuthorizedOperations: Int32 = -2147483648) {
+            self.errorCode = errorCode
+            self.name = name
+            self.topicId = topicId
+            self.isInternal = isInternal
+            self.partitions = partitions
+            self.topicAuthorizedOperations = topicAuthorizedOperations
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -13,6 +13,10 @@ package struct DescribeTransactionsRequest: RequestMessage {
 
     package init() {}
 
+    package init(transactionalIds: [String] = []) {
+        self.transactionalIds = transactionalIds
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.transactionalIds = try readStrings(frame, &at, flexible: true, "DescribeTransactionsRequest.transactionalIds")
@@ -42,6 +46,11 @@ package struct DescribeTransactionsResponse: ResponseMessage {
     package var transactionStates: [TransactionState] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, transactionStates: [TransactionState] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.transactionStates = transactionStates
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -77,6 +86,11 @@ package struct DescribeTransactionsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(topic: String = "", partitions: [Int32] = []) {
+            self.topic = topic
+            self.partitions = partitions
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topic = try readString(frame, &at, flexible: true, "DescribeTransactionsResponse.transactionStates.topics.topic")
@@ -111,6 +125,17 @@ package struct DescribeTransactionsResponse: ResponseMessage {
         package var topics: [TopicData] = []
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, transactionalId: String = "", transactionState: String = "", transactionTimeoutMs: Int32 = 0, transactionStartTimeMs: Int64 = 0, producerId: Int64 = 0, producerEpoch: Int16 = 0, topics: [TopicData] = []) {
+            self.errorCode = errorCode
+            self.transactionalId = transactionalId
+            self.transactionState = transactionState
+            self.transactionTimeoutMs = transactionTimeoutMs
+            self.transactionStartTimeMs = transactionStartTimeMs
+            self.producerId = producerId
+            self.producerEpoch = producerEpoch
+            self.topics = topics
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

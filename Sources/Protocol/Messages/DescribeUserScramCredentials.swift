@@ -13,6 +13,10 @@ package struct DescribeUserScramCredentialsRequest: RequestMessage {
 
     package init() {}
 
+    package init(users: [UserName]? = []) {
+        self.users = users
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.users = try readNullableArray(frame, &at, version: version, flexible: true, elementSizeMin: 2, "DescribeUserScramCredentialsRequest.users")
@@ -36,6 +40,10 @@ package struct DescribeUserScramCredentialsRequest: RequestMessage {
         package var name: String = ""
 
         package init() {}
+
+        package init(name: String = "") {
+            self.name = name
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -69,6 +77,13 @@ package struct DescribeUserScramCredentialsResponse: ResponseMessage {
     package var results: [DescribeUserScramCredentialsResult] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = "", results: [DescribeUserScramCredentialsResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.results = results
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -110,6 +125,11 @@ package struct DescribeUserScramCredentialsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(mechanism: Int8 = 0, iterations: Int32 = 0) {
+            self.mechanism = mechanism
+            self.iterations = iterations
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.mechanism = try readInt8(frame, &at, "DescribeUserScramCredentialsResponse.results.credentialInfos.mechanism")
@@ -137,6 +157,13 @@ package struct DescribeUserScramCredentialsResponse: ResponseMessage {
         package var credentialInfos: [CredentialInfo] = []
 
         package init() {}
+
+        package init(user: String = "", errorCode: Int16 = 0, errorMessage: String? = "", credentialInfos: [CredentialInfo] = []) {
+            self.user = user
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.credentialInfos = credentialInfos
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -15,6 +15,12 @@ package struct ElectLeadersRequest: RequestMessage {
 
     package init() {}
 
+    package init(electionType: Int8 = 0, topicPartitions: [TopicPartitions]? = [], timeoutMs: Int32 = 60000) {
+        self.electionType = electionType
+        self.topicPartitions = topicPartitions
+        self.timeoutMs = timeoutMs
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -62,6 +68,11 @@ package struct ElectLeadersRequest: RequestMessage {
 
         package init() {}
 
+        package init(topic: String = "", partitions: [Int32] = []) {
+            self.topic = topic
+            self.partitions = partitions
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
@@ -106,6 +117,12 @@ package struct ElectLeadersResponse: ResponseMessage {
     package var replicaElectionResults: [ReplicaElectionResult] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, replicaElectionResults: [ReplicaElectionResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.replicaElectionResults = replicaElectionResults
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -167,6 +184,12 @@ package struct ElectLeadersResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionId: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = "") {
+            self.partitionId = partitionId
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
@@ -206,6 +229,11 @@ package struct ElectLeadersResponse: ResponseMessage {
         package var partitionResult: [PartitionResult] = []
 
         package init() {}
+
+        package init(topic: String = "", partitionResult: [PartitionResult] = []) {
+            self.topic = topic
+            self.partitionResult = partitionResult
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

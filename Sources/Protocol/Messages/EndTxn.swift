@@ -16,6 +16,13 @@ package struct EndTxnRequest: RequestMessage {
 
     package init() {}
 
+    package init(transactionalId: String = "", producerId: Int64 = 0, producerEpoch: Int16 = 0, committed: Bool = false) {
+        self.transactionalId = transactionalId
+        self.producerId = producerId
+        self.producerEpoch = producerEpoch
+        self.committed = committed
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
@@ -63,6 +70,13 @@ package struct EndTxnResponse: ResponseMessage {
     package var producerEpoch: Int16 = -1  // 5+
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, producerId: Int64 = -1, producerEpoch: Int16 = -1) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.producerId = producerId
+        self.producerEpoch = producerEpoch
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -14,6 +14,11 @@ package struct ExpireDelegationTokenRequest: RequestMessage {
 
     package init() {}
 
+    package init(hmac: [UInt8] = [], expiryTimePeriodMs: Int64 = 0) {
+        self.hmac = hmac
+        self.expiryTimePeriodMs = expiryTimePeriodMs
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -56,6 +61,12 @@ package struct ExpireDelegationTokenResponse: ResponseMessage {
     package var throttleTimeMs: Int32 = 0
 
     package init() {}
+
+    package init(errorCode: Int16 = 0, expiryTimestampMs: Int64 = 0, throttleTimeMs: Int32 = 0) {
+        self.errorCode = errorCode
+        self.expiryTimestampMs = expiryTimestampMs
+        self.throttleTimeMs = throttleTimeMs
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -25,6 +25,21 @@ package struct FetchRequest: RequestMessage {
 
     package init() {}
 
+    package init(clusterId: String? = nil, replicaId: Int32 = -1, replicaState: ReplicaState = ReplicaState(), maxWaitMs: Int32 = 0, minBytes: Int32 = 0, maxBytes: Int32 = 0x7fffffff, isolationLevel: Int8 = 0, sessionId: Int32 = 0, sessionEpoch: Int32 = -1, topics: [FetchTopic] = [], forgottenTopicsData: [ForgottenTopic] = [], rackId: String = "") {
+        self.clusterId = clusterId
+        self.replicaId = replicaId
+        self.replicaState = replicaState
+        self.maxWaitMs = maxWaitMs
+        self.minBytes = minBytes
+        self.maxBytes = maxBytes
+        self.isolationLevel = isolationLevel
+        self.sessionId = sessionId
+        self.sessionEpoch = sessionEpoch
+        self.topics = topics
+        self.forgottenTopicsData = forgottenTopicsData
+        self.rackId = rackId
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 12
@@ -157,6 +172,17 @@ package struct FetchRequest: RequestMessage {
 
         package init() {}
 
+        package init(partition: Int32 = 0, currentLeaderEpoch: Int32 = -1, fetchOffset: Int64 = 0, lastFetchedEpoch: Int32 = -1, logStartOffset: Int64 = -1, partitionMaxBytes: Int32 = 0, replicaDirectoryId: UUID128 = UUID128.zero, highWatermark: Int64 = 9223372036854775807) {
+            self.partition = partition
+            self.currentLeaderEpoch = currentLeaderEpoch
+            self.fetchOffset = fetchOffset
+            self.lastFetchedEpoch = lastFetchedEpoch
+            self.logStartOffset = logStartOffset
+            self.partitionMaxBytes = partitionMaxBytes
+            self.replicaDirectoryId = replicaDirectoryId
+            self.highWatermark = highWatermark
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 12
@@ -253,6 +279,12 @@ package struct FetchRequest: RequestMessage {
 
         package init() {}
 
+        package init(topic: String = "", topicId: UUID128 = UUID128.zero, partitions: [FetchPartition] = []) {
+            self.topic = topic
+            self.topicId = topicId
+            self.partitions = partitions
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 12
@@ -308,6 +340,12 @@ package struct FetchRequest: RequestMessage {
 
         package init() {}
 
+        package init(topic: String = "", topicId: UUID128 = UUID128.zero, partitions: [Int32] = []) {
+            self.topic = topic
+            self.topicId = topicId
+            self.partitions = partitions
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 12
@@ -362,6 +400,11 @@ package struct FetchRequest: RequestMessage {
 
         package init() {}
 
+        package init(replicaId: Int32 = -1, replicaEpoch: Int64 = -1) {
+            self.replicaId = replicaId
+            self.replicaEpoch = replicaEpoch
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.replicaId = try readInt32(frame, &at, "FetchRequest.replicaState.replicaId")
@@ -395,6 +438,14 @@ package struct FetchResponse: ResponseMessage {
     package var nodeEndpoints: [NodeEndpoint] = []  // 16+
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, sessionId: Int32 = 0, responses: [FetchableTopicResponse] = [], nodeEndpoints: [NodeEndpoint] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.sessionId = sessionId
+        self.responses = responses
+        self.nodeEndpoints = nodeEndpoints
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -483,6 +534,11 @@ package struct FetchResponse: ResponseMessage {
 
         package init() {}
 
+        package init(producerId: Int64 = 0, firstOffset: Int64 = 0) {
+            self.producerId = producerId
+            self.firstOffset = firstOffset
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 12
@@ -520,6 +576,11 @@ package struct FetchResponse: ResponseMessage {
 
         package init() {}
 
+        package init(epoch: Int32 = -1, endOffset: Int64 = -1) {
+            self.epoch = epoch
+            self.endOffset = endOffset
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.epoch = try readInt32(frame, &at, "FetchResponse.responses.partitions.divergingEpoch.epoch")
@@ -546,6 +607,12 @@ package struct FetchResponse: ResponseMessage {
         package var partitions: [PartitionData] = []
 
         package init() {}
+
+        package init(topic: String = "", topicId: UUID128 = UUID128.zero, partitions: [PartitionData] = []) {
+            self.topic = topic
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -601,6 +668,11 @@ package struct FetchResponse: ResponseMessage {
 
         package init() {}
 
+        package init(leaderId: Int32 = -1, leaderEpoch: Int32 = -1) {
+            self.leaderId = leaderId
+            self.leaderEpoch = leaderEpoch
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.leaderId = try readInt32(frame, &at, "FetchResponse.responses.partitions.currentLeader.leaderId")
@@ -628,6 +700,13 @@ package struct FetchResponse: ResponseMessage {
         package var rack: String? = nil
 
         package init() {}
+
+        package init(nodeId: Int32 = 0, host: String = "", port: Int32 = 0, rack: String? = nil) {
+            self.nodeId = nodeId
+            self.host = host
+            self.port = port
+            self.rack = rack
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -670,6 +749,20 @@ package struct FetchResponse: ResponseMessage {
         package var records: [UInt8]? = nil
 
         package init() {}
+
+        package init(partitionIndex: Int32 = 0, errorCode: Int16 = 0, highWatermark: Int64 = 0, lastStableOffset: Int64 = -1, logStartOffset: Int64 = -1, divergingEpoch: EpochEndOffset = EpochEndOffset(), currentLeader: LeaderIdAndEpoch = LeaderIdAndEpoch(), snapshotId: SnapshotId = SnapshotId(), abortedTransactions: [AbortedTransaction]? = [], preferredReadReplica: Int32 = -1, records: [UInt8]? = nil) {
+            self.partitionIndex = partitionIndex
+            self.errorCode = errorCode
+            self.highWatermark = highWatermark
+            self.lastStableOffset = lastStableOffset
+            self.logStartOffset = logStartOffset
+            self.divergingEpoch = divergingEpoch
+            self.currentLeader = currentLeader
+            self.snapshotId = snapshotId
+            self.abortedTransactions = abortedTransactions
+            self.preferredReadReplica = preferredReadReplica
+            self.records = records
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -790,6 +883,11 @@ package struct FetchResponse: ResponseMessage {
         package var epoch: Int32 = -1
 
         package init() {}
+
+        package init(endOffset: Int64 = -1, epoch: Int32 = -1) {
+            self.endOffset = endOffset
+            self.epoch = epoch
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -14,6 +14,10 @@ package struct GetTelemetrySubscriptionsRequest: RequestMessage {
 
     package init() {}
 
+    package init(clientInstanceId: UUID128 = UUID128.zero) {
+        self.clientInstanceId = clientInstanceId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.clientInstanceId = try readUUID(frame, &at, "GetTelemetrySubscriptionsRequest.clientInstanceId")
@@ -48,6 +52,18 @@ package struct GetTelemetrySubscriptionsResponse: ResponseMessage {
     package var requestedMetrics: [String] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, clientInstanceId: UUID128 = UUID128.zero, subscriptionId: Int32 = 0, acceptedCompressionTypes: [Int8] = [], pushIntervalMs: Int32 = 0, telemetryMaxBytes: Int32 = 0, deltaTemporality: Bool = false, requestedMetrics: [String] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.clientInstanceId = clientInstanceId
+        self.subscriptionId = subscriptionId
+        self.acceptedCompressionTypes = acceptedCompressionTypes
+        self.pushIntervalMs = pushIntervalMs
+        self.telemetryMaxBytes = telemetryMaxBytes
+        self.deltaTemporality = deltaTemporality
+        self.requestedMetrics = requestedMetrics
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -13,6 +13,10 @@ package struct GroupMetadataKey: VersionedMessage {
 
     package init() {}
 
+    package init(group: String = "") {
+        self.group = group
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.group = try readString(frame, &at, flexible: false, "GroupMetadataKey.group")
@@ -46,6 +50,15 @@ package struct GroupMetadataValue: VersionedMessage {
     package var members: [MemberMetadata] = []
 
     package init() {}
+
+    package init(protocolType: String = "", generation: Int32 = 0, `protocol`: String? = "", leader: String? = "", currentStateTimestamp: Int64 = -1, members: [MemberMetadata] = []) {
+        self.protocolType = protocolType
+        self.generation = generation
+        self.protocol = `protocol`
+        self.leader = leader
+        self.currentStateTimestamp = currentStateTimestamp
+        self.members = members
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -107,6 +120,17 @@ package struct GroupMetadataValue: VersionedMessage {
         package var assignment: [UInt8] = []
 
         package init() {}
+
+        package init(memberId: String = "", groupInstanceId: String? = nil, clientId: String = "", clientHost: String = "", rebalanceTimeout: Int32 = -1, sessionTimeout: Int32 = 0, subscription: [UInt8] = [], assignment: [UInt8] = []) {
+            self.memberId = memberId
+            self.groupInstanceId = groupInstanceId
+            self.clientId = clientId
+            self.clientHost = clientHost
+            self.rebalanceTimeout = rebalanceTimeout
+            self.sessionTimeout = sessionTimeout
+            self.subscription = subscription
+            self.assignment = assignment
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -16,6 +16,13 @@ package struct HeartbeatRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String = "", generationId: Int32 = 0, memberId: String = "", groupInstanceId: String? = nil) {
+        self.groupId = groupId
+        self.generationId = generationId
+        self.memberId = memberId
+        self.groupInstanceId = groupInstanceId
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
@@ -70,6 +77,11 @@ package struct HeartbeatResponse: ResponseMessage {
     package var errorCode: Int16 = 0
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

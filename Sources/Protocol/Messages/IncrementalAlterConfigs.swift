@@ -14,6 +14,11 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
 
     package init() {}
 
+    package init(resources: [AlterConfigsResource] = [], validateOnly: Bool = false) {
+        self.resources = resources
+        self.validateOnly = validateOnly
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
@@ -51,6 +56,12 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
         package var configs: [AlterableConfig] = []
 
         package init() {}
+
+        package init(resourceType: Int8 = 0, resourceName: String = "", configs: [AlterableConfig] = []) {
+            self.resourceType = resourceType
+            self.resourceName = resourceName
+            self.configs = configs
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -93,6 +104,12 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
         package var value: String? = ""
 
         package init() {}
+
+        package init(name: String = "", configOperation: Int8 = 0, value: String? = "") {
+            self.name = name
+            self.configOperation = configOperation
+            self.value = value
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -140,6 +157,11 @@ package struct IncrementalAlterConfigsResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, responses: [AlterConfigsResourceResponse] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.responses = responses
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
@@ -185,6 +207,13 @@ package struct IncrementalAlterConfigsResponse: ResponseMessage {
         package var resourceName: String = ""
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, errorMessage: String? = "", resourceType: Int8 = 0, resourceName: String = "") {
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.resourceType = resourceType
+            self.resourceName = resourceName
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

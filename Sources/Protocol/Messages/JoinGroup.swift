@@ -20,6 +20,17 @@ package struct JoinGroupRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String = "", sessionTimeoutMs: Int32 = 0, rebalanceTimeoutMs: Int32 = -1, memberId: String = "", groupInstanceId: String? = nil, protocolType: String = "", protocols: [JoinGroupRequestProtocol] = [], reason: String? = nil) {
+        self.groupId = groupId
+        self.sessionTimeoutMs = sessionTimeoutMs
+        self.rebalanceTimeoutMs = rebalanceTimeoutMs
+        self.memberId = memberId
+        self.groupInstanceId = groupInstanceId
+        self.protocolType = protocolType
+        self.protocols = protocols
+        self.reason = reason
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 6
@@ -94,6 +105,11 @@ package struct JoinGroupRequest: RequestMessage {
 
         package init() {}
 
+        package init(name: String = "", metadata: [UInt8] = []) {
+            self.name = name
+            self.metadata = metadata
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 6
@@ -144,6 +160,18 @@ package struct JoinGroupResponse: ResponseMessage {
     package var members: [JoinGroupResponseMember] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, generationId: Int32 = -1, protocolType: String? = nil, protocolName: String? = "", leader: String = "", skipAssignment: Bool = false, memberId: String = "", members: [JoinGroupResponseMember] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.generationId = generationId
+        self.protocolType = protocolType
+        self.protocolName = protocolName
+        self.leader = leader
+        self.skipAssignment = skipAssignment
+        self.memberId = memberId
+        self.members = members
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -234,6 +262,12 @@ package struct JoinGroupResponse: ResponseMessage {
         package var metadata: [UInt8] = []
 
         package init() {}
+
+        package init(memberId: String = "", groupInstanceId: String? = nil, metadata: [UInt8] = []) {
+            self.memberId = memberId
+            self.groupInstanceId = groupInstanceId
+            self.metadata = metadata
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

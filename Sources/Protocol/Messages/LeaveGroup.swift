@@ -15,6 +15,12 @@ package struct LeaveGroupRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String = "", memberId: String = "", members: [MemberIdentity] = []) {
+        self.groupId = groupId
+        self.memberId = memberId
+        self.members = members
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
@@ -71,6 +77,12 @@ package struct LeaveGroupRequest: RequestMessage {
 
         package init() {}
 
+        package init(memberId: String = "", groupInstanceId: String? = nil, reason: String? = nil) {
+            self.memberId = memberId
+            self.groupInstanceId = groupInstanceId
+            self.reason = reason
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
@@ -124,6 +136,12 @@ package struct LeaveGroupResponse: ResponseMessage {
     package var members: [MemberResponse] = []  // 3+
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, members: [MemberResponse] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.members = members
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -188,6 +206,12 @@ package struct LeaveGroupResponse: ResponseMessage {
         package var errorCode: Int16 = 0
 
         package init() {}
+
+        package init(memberId: String = "", groupInstanceId: String? = "", errorCode: Int16 = 0) {
+            self.memberId = memberId
+            self.groupInstanceId = groupInstanceId
+            self.errorCode = errorCode
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

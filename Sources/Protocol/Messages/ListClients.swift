@@ -13,6 +13,10 @@ package struct ListClientsRequest: RequestMessage {
 
     package init() {}
 
+    package init(maxClients: Int32 = 10000) {
+        self.maxClients = maxClients
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.maxClients = try readInt32(frame, &at, "ListClientsRequest.maxClients")
@@ -42,6 +46,13 @@ package struct ListClientsResponse: ResponseMessage {
     package var clients: [ListedClient] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, omittedConnections: Int32 = 0, clients: [ListedClient] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.omittedConnections = omittedConnections
+        self.clients = clients
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -92,6 +103,25 @@ package struct ListClientsResponse: ResponseMessage {
         package var latencyMaxMs: Double = 0
 
         package init() {}
+
+        package init(principal: String = "", clientId: String = "", host: String = "", softwareName: String = "", softwareVersion: String = "", connections: Int32 = 0, connectedMs: Int64 = 0, requests: Int64 = 0, requestBytes: Int64 = 0, responseBytes: Int64 = 0, errors: Int64 = 0, lastError: Int32 = 0, lastErrorAgeMs: Int64 = 0, throttledMs: Int64 = 0, latencyAvgMs: Double = 0, latencyMaxMs: Double = 0) {
+            self.principal = principal
+            self.clientId = clientId
+            self.host = host
+            self.softwareName = softwareName
+            self.softwareVersion = softwareVersion
+            self.connections = connections
+            self.connectedMs = connectedMs
+            self.requests = requests
+            self.requestBytes = requestBytes
+            self.responseBytes = responseBytes
+            self.errors = errors
+            self.lastError = lastError
+            self.lastErrorAgeMs = lastErrorAgeMs
+            self.throttledMs = throttledMs
+            self.latencyAvgMs = latencyAvgMs
+            self.latencyMaxMs = latencyMaxMs
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

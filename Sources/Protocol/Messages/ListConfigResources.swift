@@ -13,6 +13,10 @@ package struct ListConfigResourcesRequest: RequestMessage {
 
     package init() {}
 
+    package init(resourceTypes: [Int8] = []) {
+        self.resourceTypes = resourceTypes
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         if version >= 1 {
@@ -51,6 +55,12 @@ package struct ListConfigResourcesResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, configResources: [ConfigResource] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.configResources = configResources
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ListConfigResourcesResponse.throttleTimeMs")
@@ -84,6 +94,11 @@ package struct ListConfigResourcesResponse: ResponseMessage {
         package var resourceType: Int8 = 16  // 1+
 
         package init() {}
+
+        package init(resourceName: String = "", resourceType: Int8 = 16) {
+            self.resourceName = resourceName
+            self.resourceType = resourceType
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -14,6 +14,11 @@ package struct ListGroupsRequest: RequestMessage {
 
     package init() {}
 
+    package init(statesFilter: [String] = [], typesFilter: [String] = []) {
+        self.statesFilter = statesFilter
+        self.typesFilter = typesFilter
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
@@ -72,6 +77,12 @@ package struct ListGroupsResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, groups: [ListedGroup] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.groups = groups
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
@@ -124,6 +135,13 @@ package struct ListGroupsResponse: ResponseMessage {
         package var groupType: String = ""  // 5+
 
         package init() {}
+
+        package init(groupId: String = "", protocolType: String = "", groupState: String = "", groupType: String = "") {
+            self.groupId = groupId
+            self.protocolType = protocolType
+            self.groupState = groupState
+            self.groupType = groupType
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -16,6 +16,13 @@ package struct ListOffsetsRequest: RequestMessage {
 
     package init() {}
 
+    package init(replicaId: Int32 = 0, isolationLevel: Int8 = 0, topics: [ListOffsetsTopic] = [], timeoutMs: Int32 = 0) {
+        self.replicaId = replicaId
+        self.isolationLevel = isolationLevel
+        self.topics = topics
+        self.timeoutMs = timeoutMs
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 6
@@ -73,6 +80,13 @@ package struct ListOffsetsRequest: RequestMessage {
         package var timeOfOffset: Int64 = -1  // 6+
 
         package init() {}
+
+        package init(partitionIndex: Int32 = 0, currentLeaderEpoch: Int32 = -1, timestamp: Int64 = 0, timeOfOffset: Int64 = -1) {
+            self.partitionIndex = partitionIndex
+            self.currentLeaderEpoch = currentLeaderEpoch
+            self.timestamp = timestamp
+            self.timeOfOffset = timeOfOffset
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -138,6 +152,11 @@ package struct ListOffsetsRequest: RequestMessage {
 
         package init() {}
 
+        package init(name: String = "", partitions: [ListOffsetsPartition] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 6
@@ -181,6 +200,11 @@ package struct ListOffsetsResponse: ResponseMessage {
     package var topics: [ListOffsetsTopicResponse] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, topics: [ListOffsetsTopicResponse] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.topics = topics
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -237,6 +261,14 @@ package struct ListOffsetsResponse: ResponseMessage {
         package var leaderEpoch: Int32 = -1  // 4+
 
         package init() {}
+
+        package init(partitionIndex: Int32 = 0, errorCode: Int16 = 0, timestamp: Int64 = -1, offset: Int64 = -1, leaderEpoch: Int32 = -1) {
+            self.partitionIndex = partitionIndex
+            self.errorCode = errorCode
+            self.timestamp = timestamp
+            self.offset = offset
+            self.leaderEpoch = leaderEpoch
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -297,6 +329,11 @@ package struct ListOffsetsResponse: ResponseMessage {
         package var partitions: [ListOffsetsPartitionResponse] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [ListOffsetsPartitionResponse] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -14,6 +14,11 @@ package struct ListPartitionReassignmentsRequest: RequestMessage {
 
     package init() {}
 
+    package init(timeoutMs: Int32 = 60000, topics: [ListPartitionReassignmentsTopics]? = nil) {
+        self.timeoutMs = timeoutMs
+        self.topics = topics
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.timeoutMs = try readInt32(frame, &at, "ListPartitionReassignmentsRequest.timeoutMs")
@@ -40,6 +45,11 @@ package struct ListPartitionReassignmentsRequest: RequestMessage {
         package var partitionIndexes: [Int32] = []
 
         package init() {}
+
+        package init(name: String = "", partitionIndexes: [Int32] = []) {
+            self.name = name
+            self.partitionIndexes = partitionIndexes
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -76,6 +86,13 @@ package struct ListPartitionReassignmentsResponse: ResponseMessage {
     package var topics: [OngoingTopicReassignment] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = "", topics: [OngoingTopicReassignment] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.topics = topics
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -116,6 +133,13 @@ package struct ListPartitionReassignmentsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, replicas: [Int32] = [], addingReplicas: [Int32] = [], removingReplicas: [Int32] = []) {
+            self.partitionIndex = partitionIndex
+            self.replicas = replicas
+            self.addingReplicas = addingReplicas
+            self.removingReplicas = removingReplicas
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "ListPartitionReassignmentsResponse.topics.partitions.partitionIndex")
@@ -149,6 +173,11 @@ package struct ListPartitionReassignmentsResponse: ResponseMessage {
         package var partitions: [OngoingPartitionReassignment] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [OngoingPartitionReassignment] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

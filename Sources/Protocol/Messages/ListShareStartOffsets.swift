@@ -15,6 +15,11 @@ package struct ListShareStartOffsetsRequest: RequestMessage {
 
     package init() {}
 
+    package init(statePartitions: [Int32] = [], partitions: [Partition] = []) {
+        self.statePartitions = statePartitions
+        self.partitions = partitions
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.statePartitions = try readIntegers(frame, &at, flexible: true, "ListShareStartOffsetsRequest.statePartitions")
@@ -42,6 +47,11 @@ package struct ListShareStartOffsetsRequest: RequestMessage {
         package var partition: Int32 = 0
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, partition: Int32 = 0) {
+            self.topicId = topicId
+            self.partition = partition
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -72,6 +82,10 @@ package struct ListShareStartOffsetsResponse: ResponseMessage {
     package var results: [StateResult] = []
 
     package init() {}
+
+    package init(results: [StateResult] = []) {
+        self.results = results
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -107,6 +121,13 @@ package struct ListShareStartOffsetsResponse: ResponseMessage {
 
         package init() {}
 
+        package init(groupId: String = "", topicId: UUID128 = UUID128.zero, partition: Int32 = 0, startOffset: Int64 = 0) {
+            self.groupId = groupId
+            self.topicId = topicId
+            self.partition = partition
+            self.startOffset = startOffset
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.groupId = try readString(frame, &at, flexible: true, "ListShareStartOffsetsResponse.results.queues.groupId")
@@ -138,6 +159,11 @@ package struct ListShareStartOffsetsResponse: ResponseMessage {
         package var queues: [Queue] = []
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, queues: [Queue] = []) {
+            self.errorCode = errorCode
+            self.queues = queues
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

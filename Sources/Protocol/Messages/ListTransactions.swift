@@ -16,6 +16,13 @@ package struct ListTransactionsRequest: RequestMessage {
 
     package init() {}
 
+    package init(stateFilters: [String] = [], producerIdFilters: [Int64] = [], durationFilter: Int64 = -1, transactionalIdPattern: String? = nil) {
+        self.stateFilters = stateFilters
+        self.producerIdFilters = producerIdFilters
+        self.durationFilter = durationFilter
+        self.transactionalIdPattern = transactionalIdPattern
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.stateFilters = try readStrings(frame, &at, flexible: true, "ListTransactionsRequest.stateFilters")
@@ -71,6 +78,13 @@ package struct ListTransactionsResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, unknownStateFilters: [String] = [], transactionStates: [TransactionState] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.unknownStateFilters = unknownStateFilters
+        self.transactionStates = transactionStates
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ListTransactionsResponse.throttleTimeMs")
@@ -108,6 +122,12 @@ package struct ListTransactionsResponse: ResponseMessage {
         package var transactionState: String = ""
 
         package init() {}
+
+        package init(transactionalId: String = "", producerId: Int64 = 0, transactionState: String = "") {
+            self.transactionalId = transactionalId
+            self.producerId = producerId
+            self.transactionState = transactionState
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

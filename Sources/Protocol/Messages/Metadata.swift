@@ -17,6 +17,13 @@ package struct MetadataRequest: RequestMessage {
 
     package init() {}
 
+    package init(topics: [MetadataRequestTopic]? = [], allowAutoTopicCreation: Bool = true, includeClusterAuthorizedOperations: Bool = false, includeTopicAuthorizedOperations: Bool = false) {
+        self.topics = topics
+        self.allowAutoTopicCreation = allowAutoTopicCreation
+        self.includeClusterAuthorizedOperations = includeClusterAuthorizedOperations
+        self.includeTopicAuthorizedOperations = includeTopicAuthorizedOperations
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 9
@@ -90,6 +97,11 @@ package struct MetadataRequest: RequestMessage {
 
         package init() {}
 
+        package init(topicId: UUID128 = UUID128.zero, name: String? = "") {
+            self.topicId = topicId
+            self.name = name
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
@@ -152,6 +164,16 @@ package struct MetadataResponse: ResponseMessage {
     package var errorCode: Int16 = 0  // 13+
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, brokers: [MetadataResponseBroker] = [], clusterId: String? = nil, controllerId: Int32 = -1, topics: [MetadataResponseTopic] = [], clusterAuthorizedOperations: Int32 = -2147483648, errorCode: Int16 = 0) {
+        self.throttleTimeMs = throttleTimeMs
+        self.brokers = brokers
+        self.clusterId = clusterId
+        self.controllerId = controllerId
+        self.topics = topics
+        self.clusterAuthorizedOperations = clusterAuthorizedOperations
+        self.errorCode = errorCode
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -252,6 +274,13 @@ package struct MetadataResponse: ResponseMessage {
 
         package init() {}
 
+        package init(nodeId: Int32 = 0, host: String = "", port: Int32 = 0, rack: String? = nil) {
+            self.nodeId = nodeId
+            self.host = host
+            self.port = port
+            self.rack = rack
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
@@ -305,6 +334,16 @@ package struct MetadataResponse: ResponseMessage {
         package var offlineReplicas: [Int32] = []  // 5+
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, partitionIndex: Int32 = 0, leaderId: Int32 = 0, leaderEpoch: Int32 = -1, replicaNodes: [Int32] = [], isrNodes: [Int32] = [], offlineReplicas: [Int32] = []) {
+            self.errorCode = errorCode
+            self.partitionIndex = partitionIndex
+            self.leaderId = leaderId
+            self.leaderEpoch = leaderEpoch
+            self.replicaNodes = replicaNodes
+            self.isrNodes = isrNodes
+            self.offlineReplicas = offlineReplicas
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -372,6 +411,15 @@ package struct MetadataResponse: ResponseMessage {
         package var topicAuthorizedOperations: Int32 = -2147483648  // 8+
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, name: String? = "", topicId: UUID128 = UUID128.zero, isInternal: Bool = false, partitions: [MetadataResponsePartition] = [], topicAuthorizedOperations: Int32 = -2147483648) {
+            self.errorCode = errorCode
+            self.name = name
+            self.topicId = topicId
+            self.isInternal = isInternal
+            self.partitions = partitions
+            self.topicAuthorizedOperations = topicAuthorizedOperations
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -16,6 +16,12 @@ package struct OffsetCommitKey: VersionedMessage {
 
     package init() {}
 
+    package init(group: String = "", topic: String = "", partition: Int32 = 0) {
+        self.group = group
+        self.topic = topic
+        self.partition = partition
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.group = try readString(frame, &at, flexible: false, "OffsetCommitKey.group")
@@ -54,6 +60,15 @@ package struct OffsetCommitValue: VersionedMessage {
     package var topicId: UUID128 = UUID128.zero  // 4+
 
     package init() {}
+
+    package init(offset: Int64 = 0, leaderEpoch: Int32 = -1, metadata: String = "", commitTimestamp: Int64 = 0, expireTimestamp: Int64 = -1, topicId: UUID128 = UUID128.zero) {
+        self.offset = offset
+        self.leaderEpoch = leaderEpoch
+        self.metadata = metadata
+        self.commitTimestamp = commitTimestamp
+        self.expireTimestamp = expireTimestamp
+        self.topicId = topicId
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

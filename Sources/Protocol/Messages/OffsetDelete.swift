@@ -14,6 +14,11 @@ package struct OffsetDeleteRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String = "", topics: [OffsetDeleteRequestTopic] = []) {
+        self.groupId = groupId
+        self.topics = topics
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "OffsetDeleteRequest.groupId")
@@ -39,6 +44,10 @@ package struct OffsetDeleteRequest: RequestMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0) {
+            self.partitionIndex = partitionIndex
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "OffsetDeleteRequest.topics.partitions.partitionIndex")
@@ -60,6 +69,11 @@ package struct OffsetDeleteRequest: RequestMessage {
         package var partitions: [OffsetDeleteRequestPartition] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [OffsetDeleteRequestPartition] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -93,6 +107,12 @@ package struct OffsetDeleteResponse: ResponseMessage {
     package var topics: [OffsetDeleteResponseTopic] = []
 
     package init() {}
+
+    package init(errorCode: Int16 = 0, throttleTimeMs: Int32 = 0, topics: [OffsetDeleteResponseTopic] = []) {
+        self.errorCode = errorCode
+        self.throttleTimeMs = throttleTimeMs
+        self.topics = topics
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -131,6 +151,11 @@ package struct OffsetDeleteResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, errorCode: Int16 = 0) {
+            self.partitionIndex = partitionIndex
+            self.errorCode = errorCode
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "OffsetDeleteResponse.topics.partitions.partitionIndex")
@@ -154,6 +179,11 @@ package struct OffsetDeleteResponse: ResponseMessage {
         package var partitions: [OffsetDeleteResponsePartition] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [OffsetDeleteResponsePartition] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -17,6 +17,13 @@ package struct OffsetFetchRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String = "", topics: [OffsetFetchRequestTopic]? = [], groups: [OffsetFetchRequestGroup] = [], requireStable: Bool = false) {
+        self.groupId = groupId
+        self.topics = topics
+        self.groups = groups
+        self.requireStable = requireStable
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 6
@@ -93,6 +100,13 @@ package struct OffsetFetchRequest: RequestMessage {
 
         package init() {}
 
+        package init(groupId: String = "", memberId: String? = nil, memberEpoch: Int32 = -1, topics: [OffsetFetchRequestTopics]? = []) {
+            self.groupId = groupId
+            self.memberId = memberId
+            self.memberEpoch = memberEpoch
+            self.topics = topics
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.groupId = try readString(frame, &at, flexible: true, "OffsetFetchRequest.groups.groupId")
@@ -134,6 +148,11 @@ package struct OffsetFetchRequest: RequestMessage {
 
         package init() {}
 
+        package init(name: String = "", partitionIndexes: [Int32] = []) {
+            self.name = name
+            self.partitionIndexes = partitionIndexes
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 6
@@ -173,6 +192,12 @@ package struct OffsetFetchRequest: RequestMessage {
         package var partitionIndexes: [Int32] = []
 
         package init() {}
+
+        package init(name: String = "", topicId: UUID128 = UUID128.zero, partitionIndexes: [Int32] = []) {
+            self.name = name
+            self.topicId = topicId
+            self.partitionIndexes = partitionIndexes
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -224,6 +249,13 @@ package struct OffsetFetchResponse: ResponseMessage {
     package var groups: [OffsetFetchResponseGroup] = []  // 8+
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, topics: [OffsetFetchResponseTopic] = [], errorCode: Int16 = 0, groups: [OffsetFetchResponseGroup] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.topics = topics
+        self.errorCode = errorCode
+        self.groups = groups
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -320,6 +352,12 @@ package struct OffsetFetchResponse: ResponseMessage {
 
         package init() {}
 
+        package init(groupId: String = "", topics: [OffsetFetchResponseTopics] = [], errorCode: Int16 = 0) {
+            self.groupId = groupId
+            self.topics = topics
+            self.errorCode = errorCode
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.groupId = try readString(frame, &at, flexible: true, "OffsetFetchResponse.groups.groupId")
@@ -353,6 +391,14 @@ package struct OffsetFetchResponse: ResponseMessage {
         package var errorCode: Int16 = 0
 
         package init() {}
+
+        package init(partitionIndex: Int32 = 0, committedOffset: Int64 = 0, committedLeaderEpoch: Int32 = -1, metadata: String? = "", errorCode: Int16 = 0) {
+            self.partitionIndex = partitionIndex
+            self.committedOffset = committedOffset
+            self.committedLeaderEpoch = committedLeaderEpoch
+            self.metadata = metadata
+            self.errorCode = errorCode
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -408,6 +454,14 @@ package struct OffsetFetchResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, committedOffset: Int64 = 0, committedLeaderEpoch: Int32 = -1, metadata: String? = "", errorCode: Int16 = 0) {
+            self.partitionIndex = partitionIndex
+            self.committedOffset = committedOffset
+            self.committedLeaderEpoch = committedLeaderEpoch
+            self.metadata = metadata
+            self.errorCode = errorCode
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "OffsetFetchResponse.groups.topics.partitions.partitionIndex")
@@ -441,6 +495,11 @@ package struct OffsetFetchResponse: ResponseMessage {
         package var partitions: [OffsetFetchResponsePartition] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [OffsetFetchResponsePartition] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -481,6 +540,12 @@ package struct OffsetFetchResponse: ResponseMessage {
         package var partitions: [OffsetFetchResponsePartitions] = []
 
         package init() {}
+
+        package init(name: String = "", topicId: UUID128 = UUID128.zero, partitions: [OffsetFetchResponsePartitions] = []) {
+            self.name = name
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -14,6 +14,11 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
 
     package init() {}
 
+    package init(replicaId: Int32 = -2, topics: [OffsetForLeaderTopic] = []) {
+        self.replicaId = replicaId
+        self.topics = topics
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
@@ -58,6 +63,12 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
         package var leaderEpoch: Int32 = 0
 
         package init() {}
+
+        package init(partition: Int32 = 0, currentLeaderEpoch: Int32 = -1, leaderEpoch: Int32 = 0) {
+            self.partition = partition
+            self.currentLeaderEpoch = currentLeaderEpoch
+            self.leaderEpoch = leaderEpoch
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -105,6 +116,11 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
 
         package init() {}
 
+        package init(topic: String = "", partitions: [OffsetForLeaderPartition] = []) {
+            self.topic = topic
+            self.partitions = partitions
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
@@ -148,6 +164,11 @@ package struct OffsetForLeaderEpochResponse: ResponseMessage {
     package var topics: [OffsetForLeaderTopicResult] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, topics: [OffsetForLeaderTopicResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.topics = topics
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -204,6 +225,13 @@ package struct OffsetForLeaderEpochResponse: ResponseMessage {
 
         package init() {}
 
+        package init(errorCode: Int16 = 0, partition: Int32 = 0, leaderEpoch: Int32 = -1, endOffset: Int64 = -1) {
+            self.errorCode = errorCode
+            self.partition = partition
+            self.leaderEpoch = leaderEpoch
+            self.endOffset = endOffset
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
@@ -251,6 +279,11 @@ package struct OffsetForLeaderEpochResponse: ResponseMessage {
         package var partitions: [EpochEndOffset] = []
 
         package init() {}
+
+        package init(topic: String = "", partitions: [EpochEndOffset] = []) {
+            self.topic = topic
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -17,6 +17,13 @@ package struct ProduceRequest: RequestMessage {
 
     package init() {}
 
+    package init(transactionalId: String? = nil, acks: Int16 = 0, timeoutMs: Int32 = 0, topicData: [TopicProduceData] = []) {
+        self.transactionalId = transactionalId
+        self.acks = acks
+        self.timeoutMs = timeoutMs
+        self.topicData = topicData
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 9
@@ -66,6 +73,11 @@ package struct ProduceRequest: RequestMessage {
 
         package init() {}
 
+        package init(index: Int32 = 0, records: [UInt8]? = nil) {
+            self.index = index
+            self.records = records
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
@@ -104,6 +116,12 @@ package struct ProduceRequest: RequestMessage {
         package var partitionData: [PartitionProduceData] = []
 
         package init() {}
+
+        package init(name: String = "", topicId: UUID128 = UUID128.zero, partitionData: [PartitionProduceData] = []) {
+            self.name = name
+            self.topicId = topicId
+            self.partitionData = partitionData
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -164,6 +182,12 @@ package struct ProduceResponse: ResponseMessage {
     package var nodeEndpoints: [NodeEndpoint] = []  // 10+
 
     package init() {}
+
+    package init(responses: [TopicProduceResponse] = [], throttleTimeMs: Int32 = 0, nodeEndpoints: [NodeEndpoint] = []) {
+        self.responses = responses
+        self.throttleTimeMs = throttleTimeMs
+        self.nodeEndpoints = nodeEndpoints
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -237,6 +261,11 @@ package struct ProduceResponse: ResponseMessage {
 
         package init() {}
 
+        package init(batchIndex: Int32 = 0, batchIndexErrorMessage: String? = nil) {
+            self.batchIndex = batchIndex
+            self.batchIndexErrorMessage = batchIndexErrorMessage
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
@@ -275,6 +304,11 @@ package struct ProduceResponse: ResponseMessage {
 
         package init() {}
 
+        package init(leaderId: Int32 = -1, leaderEpoch: Int32 = -1) {
+            self.leaderId = leaderId
+            self.leaderEpoch = leaderEpoch
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.leaderId = try readInt32(frame, &at, "ProduceResponse.responses.partitionResponses.currentLeader.leaderId")
@@ -302,6 +336,13 @@ package struct ProduceResponse: ResponseMessage {
         package var rack: String? = nil
 
         package init() {}
+
+        package init(nodeId: Int32 = 0, host: String = "", port: Int32 = 0, rack: String? = nil) {
+            self.nodeId = nodeId
+            self.host = host
+            self.port = port
+            self.rack = rack
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -341,6 +382,17 @@ package struct ProduceResponse: ResponseMessage {
         package var currentLeader: LeaderIdAndEpoch = LeaderIdAndEpoch()  // 10+
 
         package init() {}
+
+        package init(index: Int32 = 0, errorCode: Int16 = 0, baseOffset: Int64 = 0, logAppendTimeMs: Int64 = -1, logStartOffset: Int64 = -1, recordErrors: [BatchIndexAndErrorMessage] = [], errorMessage: String? = nil, currentLeader: LeaderIdAndEpoch = LeaderIdAndEpoch()) {
+            self.index = index
+            self.errorCode = errorCode
+            self.baseOffset = baseOffset
+            self.logAppendTimeMs = logAppendTimeMs
+            self.logStartOffset = logStartOffset
+            self.recordErrors = recordErrors
+            self.errorMessage = errorMessage
+            self.currentLeader = currentLeader
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -430,6 +482,12 @@ package struct ProduceResponse: ResponseMessage {
         package var partitionResponses: [PartitionProduceResponse] = []
 
         package init() {}
+
+        package init(name: String = "", topicId: UUID128 = UUID128.zero, partitionResponses: [PartitionProduceResponse] = []) {
+            self.name = name
+            self.topicId = topicId
+            self.partitionResponses = partitionResponses
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

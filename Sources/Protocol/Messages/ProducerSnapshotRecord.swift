@@ -12,6 +12,11 @@ package struct ProducerSnapshot: VersionedMessage {
 
     package init() {}
 
+    package init(crc: UInt32 = 0, producerEntries: [ProducerEntry] = []) {
+        self.crc = crc
+        self.producerEntries = producerEntries
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         if version >= 1 {
@@ -51,6 +56,17 @@ package struct ProducerSnapshot: VersionedMessage {
         package var currentTxnFirstOffset: Int64 = 0
 
         package init() {}
+
+        package init(producerId: Int64 = 0, epoch: Int16 = 0, lastSequence: Int32 = 0, lastOffset: Int64 = 0, offsetDelta: Int32 = 0, timestamp: Int64 = 0, coordinatorEpoch: Int32 = 0, currentTxnFirstOffset: Int64 = 0) {
+            self.producerId = producerId
+            self.epoch = epoch
+            self.lastSequence = lastSequence
+            self.lastOffset = lastOffset
+            self.offsetDelta = offsetDelta
+            self.timestamp = timestamp
+            self.coordinatorEpoch = coordinatorEpoch
+            self.currentTxnFirstOffset = currentTxnFirstOffset
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

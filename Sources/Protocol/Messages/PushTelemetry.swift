@@ -18,6 +18,14 @@ package struct PushTelemetryRequest: RequestMessage {
 
     package init() {}
 
+    package init(clientInstanceId: UUID128 = UUID128.zero, subscriptionId: Int32 = 0, terminating: Bool = false, compressionType: Int8 = 0, metrics: [UInt8] = []) {
+        self.clientInstanceId = clientInstanceId
+        self.subscriptionId = subscriptionId
+        self.terminating = terminating
+        self.compressionType = compressionType
+        self.metrics = metrics
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.clientInstanceId = try readUUID(frame, &at, "PushTelemetryRequest.clientInstanceId")
@@ -55,6 +63,11 @@ package struct PushTelemetryResponse: ResponseMessage {
     package var errorCode: Int16 = 0
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -23,6 +23,19 @@ package struct ReadRestorePointRequest: RequestMessage {
 
     package init() {}
 
+    package init(url: String = "", history: UUID128 = UUID128.zero, point: String = "", topicId: UUID128 = UUID128.zero, partition: Int32 = -1, offset: Int64 = 0, verifyOnly: Bool = false, leaseHolder: String? = nil, releasesLease: Bool = false, force: Bool = false) {
+        self.url = url
+        self.history = history
+        self.point = point
+        self.topicId = topicId
+        self.partition = partition
+        self.offset = offset
+        self.verifyOnly = verifyOnly
+        self.leaseHolder = leaseHolder
+        self.releasesLease = releasesLease
+        self.force = force
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.url = try readString(frame, &at, flexible: true, "ReadRestorePointRequest.url")
@@ -79,6 +92,17 @@ package struct ReadRestorePointResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, nextOffset: Int64 = -1, byteCount: Int64 = 0, records: [UInt8] = [], abortedTransactions: [AbortedRange] = [], damage: [String] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.nextOffset = nextOffset
+        self.byteCount = byteCount
+        self.records = records
+        self.abortedTransactions = abortedTransactions
+        self.damage = damage
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ReadRestorePointResponse.throttleTimeMs")
@@ -125,6 +149,11 @@ package struct ReadRestorePointResponse: ResponseMessage {
         package var firstOffset: Int64 = 0
 
         package init() {}
+
+        package init(producerId: Int64 = 0, firstOffset: Int64 = 0) {
+            self.producerId = producerId
+            self.firstOffset = firstOffset
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -18,6 +18,14 @@ package struct ReadSchemaLogRequest: RequestMessage {
 
     package init() {}
 
+    package init(topicId: UUID128 = UUID128.zero, leaderEpoch: Int32 = 0, offset: Int64 = 0, lastEpoch: Int32 = 0, removalGeneration: Int64 = 0) {
+        self.topicId = topicId
+        self.leaderEpoch = leaderEpoch
+        self.offset = offset
+        self.lastEpoch = lastEpoch
+        self.removalGeneration = removalGeneration
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topicId = try readUUID(frame, &at, "ReadSchemaLogRequest.topicId")
@@ -57,6 +65,15 @@ package struct ReadSchemaLogResponse: ResponseMessage {
     package var batches: [UInt8] = []
 
     package init() {}
+
+    package init(errorCode: Int16 = 0, highWatermark: Int64 = 0, nextOffset: Int64 = 0, lastEpoch: Int32 = 0, removalGeneration: Int64 = 0, batches: [UInt8] = []) {
+        self.errorCode = errorCode
+        self.highWatermark = highWatermark
+        self.nextOffset = nextOffset
+        self.lastEpoch = lastEpoch
+        self.removalGeneration = removalGeneration
+        self.batches = batches
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

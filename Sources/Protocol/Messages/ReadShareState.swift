@@ -14,6 +14,10 @@ package struct ReadShareStateRequest: RequestMessage {
 
     package init() {}
 
+    package init(queues: [Queue] = []) {
+        self.queues = queues
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.queues = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 34, "ReadShareStateRequest.queues")
@@ -42,6 +46,15 @@ package struct ReadShareStateRequest: RequestMessage {
         package var cursor: Int32 = -1
 
         package init() {}
+
+        package init(groupId: String = "", topicId: UUID128 = UUID128.zero, partition: Int32 = 0, leaderEpoch: Int32 = 0, stateEpoch: Int32 = 0, cursor: Int32 = -1) {
+            self.groupId = groupId
+            self.topicId = topicId
+            self.partition = partition
+            self.leaderEpoch = leaderEpoch
+            self.stateEpoch = stateEpoch
+            self.cursor = cursor
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -83,6 +96,10 @@ package struct ReadShareStateResponse: ResponseMessage {
 
     package init() {}
 
+    package init(results: [QueueResult] = []) {
+        self.results = results
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.results = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 40, "ReadShareStateResponse.results")
@@ -114,6 +131,11 @@ package struct ReadShareStateResponse: ResponseMessage {
         package var entries: [UInt8] = []
 
         package init() {}
+
+        package init(number: Int64 = 0, entries: [UInt8] = []) {
+            self.number = number
+            self.entries = entries
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -148,6 +170,17 @@ package struct ReadShareStateResponse: ResponseMessage {
         package var pages: [Page] = []
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, stateEpoch: Int32 = 0, nextOffset: Int64 = 0, lastLeaderEpoch: Int32 = 0, deadCount: Int64 = 0, expiredCount: Int64 = 0, cursor: Int32 = -1, pages: [Page] = []) {
+            self.errorCode = errorCode
+            self.stateEpoch = stateEpoch
+            self.nextOffset = nextOffset
+            self.lastLeaderEpoch = lastLeaderEpoch
+            self.deadCount = deadCount
+            self.expiredCount = expiredCount
+            self.cursor = cursor
+            self.pages = pages
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

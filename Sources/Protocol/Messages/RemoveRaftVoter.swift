@@ -16,6 +16,12 @@ package struct RemoveRaftVoterRequest: RequestMessage {
 
     package init() {}
 
+    package init(clusterId: String? = "", voterId: Int32 = 0, voterDirectoryId: UUID128 = UUID128.zero) {
+        self.clusterId = clusterId
+        self.voterId = voterId
+        self.voterDirectoryId = voterDirectoryId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.clusterId = try readNullableString(frame, &at, flexible: true, "RemoveRaftVoterRequest.clusterId")
@@ -50,6 +56,12 @@ package struct RemoveRaftVoterResponse: ResponseMessage {
     package var errorMessage: String? = ""
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = "") {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -14,6 +14,11 @@ package struct RenewDelegationTokenRequest: RequestMessage {
 
     package init() {}
 
+    package init(hmac: [UInt8] = [], renewPeriodMs: Int64 = 0) {
+        self.hmac = hmac
+        self.renewPeriodMs = renewPeriodMs
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -56,6 +61,12 @@ package struct RenewDelegationTokenResponse: ResponseMessage {
     package var throttleTimeMs: Int32 = 0
 
     package init() {}
+
+    package init(errorCode: Int16 = 0, expiryTimestampMs: Int64 = 0, throttleTimeMs: Int32 = 0) {
+        self.errorCode = errorCode
+        self.expiryTimestampMs = expiryTimestampMs
+        self.throttleTimeMs = throttleTimeMs
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -21,6 +21,17 @@ package struct RestoreClusterRequest: RequestMessage {
 
     package init() {}
 
+    package init(url: String = "", history: UUID128 = UUID128.zero, validateOnly: Bool = false, originalIsGone: Bool = false, force: Bool = false, resetsBucket: Bool = false, timestamp: Int64 = -1, keepsExpired: Bool = false) {
+        self.url = url
+        self.history = history
+        self.validateOnly = validateOnly
+        self.originalIsGone = originalIsGone
+        self.force = force
+        self.resetsBucket = resetsBucket
+        self.timestamp = timestamp
+        self.keepsExpired = keepsExpired
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.url = try readString(frame, &at, flexible: true, "RestoreClusterRequest.url")
@@ -100,6 +111,21 @@ package struct RestoreClusterResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, clusterId: String = "", history: UUID128 = UUID128.zero, timestamp: Int64 = 0, topics: [RestoredTopic] = [], users: Int32 = 0, acls: Int32 = 0, quotas: Int32 = 0, znodes: Int64 = 0, warnings: [String] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.clusterId = clusterId
+        self.history = history
+        self.timestamp = timestamp
+        self.topics = topics
+        self.users = users
+        self.acls = acls
+        self.quotas = quotas
+        self.znodes = znodes
+        self.warnings = warnings
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "RestoreClusterResponse.throttleTimeMs")
@@ -157,6 +183,14 @@ package struct RestoreClusterResponse: ResponseMessage {
         package var hasRecords: Bool = false
 
         package init() {}
+
+        package init(name: String = "", partitions: Int32 = 0, replicationFactor: Int32 = 0, remoteBytes: Int64 = 0, hasRecords: Bool = false) {
+            self.name = name
+            self.partitions = partitions
+            self.replicationFactor = replicationFactor
+            self.remoteBytes = remoteBytes
+            self.hasRecords = hasRecords
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

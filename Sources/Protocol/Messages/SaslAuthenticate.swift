@@ -13,6 +13,10 @@ package struct SaslAuthenticateRequest: RequestMessage {
 
     package init() {}
 
+    package init(authBytes: [UInt8] = []) {
+        self.authBytes = authBytes
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
@@ -54,6 +58,13 @@ package struct SaslAuthenticateResponse: ResponseMessage {
     package var sessionLifetimeMs: Int64 = 0  // 1+
 
     package init() {}
+
+    package init(errorCode: Int16 = 0, errorMessage: String? = "", authBytes: [UInt8] = [], sessionLifetimeMs: Int64 = 0) {
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.authBytes = authBytes
+        self.sessionLifetimeMs = sessionLifetimeMs
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

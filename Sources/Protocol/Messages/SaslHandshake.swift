@@ -13,6 +13,10 @@ package struct SaslHandshakeRequest: RequestMessage {
 
     package init() {}
 
+    package init(mechanism: String = "") {
+        self.mechanism = mechanism
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.mechanism = try readString(frame, &at, flexible: false, "SaslHandshakeRequest.mechanism")
@@ -40,6 +44,11 @@ package struct SaslHandshakeResponse: ResponseMessage {
     package var mechanisms: [String] = []
 
     package init() {}
+
+    package init(errorCode: Int16 = 0, mechanisms: [String] = []) {
+        self.errorCode = errorCode
+        self.mechanisms = mechanisms
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -16,6 +16,13 @@ package struct SchemaRegistryRequest: RequestMessage {
 
     package init() {}
 
+    package init(method: String = "", path: [String] = [], parameters: [Parameter] = [], body: [UInt8] = []) {
+        self.method = method
+        self.path = path
+        self.parameters = parameters
+        self.body = body
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.method = try readString(frame, &at, flexible: true, "SchemaRegistryRequest.method")
@@ -49,6 +56,11 @@ package struct SchemaRegistryRequest: RequestMessage {
         package var value: String = ""
 
         package init() {}
+
+        package init(name: String = "", value: String = "") {
+            self.name = name
+            self.value = value
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -85,6 +97,13 @@ package struct SchemaRegistryResponse: ResponseMessage {
     package var body: [UInt8] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, status: Int16 = 0, body: [UInt8] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.status = status
+        self.body = body
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

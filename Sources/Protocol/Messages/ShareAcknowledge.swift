@@ -18,6 +18,14 @@ package struct ShareAcknowledgeRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String? = nil, memberId: String? = "", shareSessionEpoch: Int32 = 0, isRenewAck: Bool = false, topics: [AcknowledgeTopic] = []) {
+        self.groupId = groupId
+        self.memberId = memberId
+        self.shareSessionEpoch = shareSessionEpoch
+        self.isRenewAck = isRenewAck
+        self.topics = topics
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readNullableString(frame, &at, flexible: true, "ShareAcknowledgeRequest.groupId")
@@ -61,6 +69,11 @@ package struct ShareAcknowledgeRequest: RequestMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, acknowledgementBatches: [AcknowledgementBatch] = []) {
+            self.partitionIndex = partitionIndex
+            self.acknowledgementBatches = acknowledgementBatches
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "ShareAcknowledgeRequest.topics.partitions.partitionIndex")
@@ -88,6 +101,11 @@ package struct ShareAcknowledgeRequest: RequestMessage {
         package var partitions: [AcknowledgePartition] = []
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, partitions: [AcknowledgePartition] = []) {
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -117,6 +135,12 @@ package struct ShareAcknowledgeRequest: RequestMessage {
         package var acknowledgeTypes: [Int8] = []
 
         package init() {}
+
+        package init(firstOffset: Int64 = 0, lastOffset: Int64 = 0, acknowledgeTypes: [Int8] = []) {
+            self.firstOffset = firstOffset
+            self.lastOffset = lastOffset
+            self.acknowledgeTypes = acknowledgeTypes
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -156,6 +180,15 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
     package var nodeEndpoints: [NodeEndpoint] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, acquisitionLockTimeoutMs: Int32 = 0, responses: [ShareAcknowledgeTopicResponse] = [], nodeEndpoints: [NodeEndpoint] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.acquisitionLockTimeoutMs = acquisitionLockTimeoutMs
+        self.responses = responses
+        self.nodeEndpoints = nodeEndpoints
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -211,6 +244,11 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
 
         package init() {}
 
+        package init(leaderId: Int32 = 0, leaderEpoch: Int32 = 0) {
+            self.leaderId = leaderId
+            self.leaderEpoch = leaderEpoch
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.leaderId = try readInt32(frame, &at, "ShareAcknowledgeResponse.responses.partitions.currentLeader.leaderId")
@@ -238,6 +276,13 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
         package var rack: String? = nil
 
         package init() {}
+
+        package init(nodeId: Int32 = 0, host: String = "", port: Int32 = 0, rack: String? = nil) {
+            self.nodeId = nodeId
+            self.host = host
+            self.port = port
+            self.rack = rack
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -274,6 +319,13 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, currentLeader: LeaderIdAndEpoch = LeaderIdAndEpoch()) {
+            self.partitionIndex = partitionIndex
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.currentLeader = currentLeader
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "ShareAcknowledgeResponse.responses.partitions.partitionIndex")
@@ -306,6 +358,11 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
         package var partitions: [PartitionData] = []
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, partitions: [PartitionData] = []) {
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

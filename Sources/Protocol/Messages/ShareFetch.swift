@@ -25,6 +25,21 @@ package struct ShareFetchRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String? = nil, memberId: String? = "", shareSessionEpoch: Int32 = 0, maxWaitMs: Int32 = 0, minBytes: Int32 = 0, maxBytes: Int32 = 0x7fffffff, maxRecords: Int32 = 0, batchSize: Int32 = 0, shareAcquireMode: Int8 = 0, isRenewAck: Bool = false, topics: [FetchTopic] = [], forgottenTopicsData: [ForgottenTopic] = []) {
+        self.groupId = groupId
+        self.memberId = memberId
+        self.shareSessionEpoch = shareSessionEpoch
+        self.maxWaitMs = maxWaitMs
+        self.minBytes = minBytes
+        self.maxBytes = maxBytes
+        self.maxRecords = maxRecords
+        self.batchSize = batchSize
+        self.shareAcquireMode = shareAcquireMode
+        self.isRenewAck = isRenewAck
+        self.topics = topics
+        self.forgottenTopicsData = forgottenTopicsData
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readNullableString(frame, &at, flexible: true, "ShareFetchRequest.groupId")
@@ -93,6 +108,12 @@ package struct ShareFetchRequest: RequestMessage {
 
         package init() {}
 
+        package init(firstOffset: Int64 = 0, lastOffset: Int64 = 0, acknowledgeTypes: [Int8] = []) {
+            self.firstOffset = firstOffset
+            self.lastOffset = lastOffset
+            self.acknowledgeTypes = acknowledgeTypes
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.firstOffset = try readInt64(frame, &at, "ShareFetchRequest.topics.partitions.acknowledgementBatches.firstOffset")
@@ -123,6 +144,12 @@ package struct ShareFetchRequest: RequestMessage {
         package var acknowledgementBatches: [AcknowledgementBatch] = []
 
         package init() {}
+
+        package init(partitionIndex: Int32 = 0, partitionMaxBytes: Int32 = 0, acknowledgementBatches: [AcknowledgementBatch] = []) {
+            self.partitionIndex = partitionIndex
+            self.partitionMaxBytes = partitionMaxBytes
+            self.acknowledgementBatches = acknowledgementBatches
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -162,6 +189,11 @@ package struct ShareFetchRequest: RequestMessage {
 
         package init() {}
 
+        package init(topicId: UUID128 = UUID128.zero, partitions: [FetchPartition] = []) {
+            self.topicId = topicId
+            self.partitions = partitions
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ShareFetchRequest.topics.topicId")
@@ -189,6 +221,11 @@ package struct ShareFetchRequest: RequestMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, partitions: [Int32] = []) {
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -226,6 +263,15 @@ package struct ShareFetchResponse: ResponseMessage {
     package var nodeEndpoints: [NodeEndpoint] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, acquisitionLockTimeoutMs: Int32 = 0, responses: [ShareFetchableTopicResponse] = [], nodeEndpoints: [NodeEndpoint] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.acquisitionLockTimeoutMs = acquisitionLockTimeoutMs
+        self.responses = responses
+        self.nodeEndpoints = nodeEndpoints
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -284,6 +330,12 @@ package struct ShareFetchResponse: ResponseMessage {
 
         package init() {}
 
+        package init(firstOffset: Int64 = 0, lastOffset: Int64 = 0, deliveryCount: Int16 = 0) {
+            self.firstOffset = firstOffset
+            self.lastOffset = lastOffset
+            self.deliveryCount = deliveryCount
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.firstOffset = try readInt64(frame, &at, "ShareFetchResponse.responses.partitions.acquiredRecords.firstOffset")
@@ -312,6 +364,11 @@ package struct ShareFetchResponse: ResponseMessage {
 
         package init() {}
 
+        package init(leaderId: Int32 = 0, leaderEpoch: Int32 = 0) {
+            self.leaderId = leaderId
+            self.leaderEpoch = leaderEpoch
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.leaderId = try readInt32(frame, &at, "ShareFetchResponse.responses.partitions.currentLeader.leaderId")
@@ -339,6 +396,13 @@ package struct ShareFetchResponse: ResponseMessage {
         package var rack: String? = nil
 
         package init() {}
+
+        package init(nodeId: Int32 = 0, host: String = "", port: Int32 = 0, rack: String? = nil) {
+            self.nodeId = nodeId
+            self.host = host
+            self.port = port
+            self.rack = rack
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -378,6 +442,17 @@ package struct ShareFetchResponse: ResponseMessage {
         package var acquiredRecords: [AcquiredRecords] = []
 
         package init() {}
+
+        package init(partitionIndex: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, acknowledgeErrorCode: Int16 = 0, acknowledgeErrorMessage: String? = nil, currentLeader: LeaderIdAndEpoch = LeaderIdAndEpoch(), records: [UInt8]? = nil, acquiredRecords: [AcquiredRecords] = []) {
+            self.partitionIndex = partitionIndex
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.acknowledgeErrorCode = acknowledgeErrorCode
+            self.acknowledgeErrorMessage = acknowledgeErrorMessage
+            self.currentLeader = currentLeader
+            self.records = records
+            self.acquiredRecords = acquiredRecords
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -430,6 +505,11 @@ package struct ShareFetchResponse: ResponseMessage {
         package var partitions: [PartitionData] = []
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, partitions: [PartitionData] = []) {
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -15,6 +15,11 @@ package struct ShareGroupCurrentMemberAssignmentKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "", memberId: String = "") {
+        self.groupId = groupId
+        self.memberId = memberId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ShareGroupCurrentMemberAssignmentKey.groupId")
@@ -50,6 +55,13 @@ package struct ShareGroupCurrentMemberAssignmentValue: VersionedMessage {
 
     package init() {}
 
+    package init(memberEpoch: Int32 = 0, previousMemberEpoch: Int32 = 0, state: Int8 = 0, assignedPartitions: [TopicPartitions] = []) {
+        self.memberEpoch = memberEpoch
+        self.previousMemberEpoch = previousMemberEpoch
+        self.state = state
+        self.assignedPartitions = assignedPartitions
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.memberEpoch = try readInt32(frame, &at, "ShareGroupCurrentMemberAssignmentValue.memberEpoch")
@@ -80,6 +92,11 @@ package struct ShareGroupCurrentMemberAssignmentValue: VersionedMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, partitions: [Int32] = []) {
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

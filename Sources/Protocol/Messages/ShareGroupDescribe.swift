@@ -15,6 +15,11 @@ package struct ShareGroupDescribeRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupIds: [String] = [], includeAuthorizedOperations: Bool = false) {
+        self.groupIds = groupIds
+        self.includeAuthorizedOperations = includeAuthorizedOperations
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupIds = try readStrings(frame, &at, flexible: true, "ShareGroupDescribeRequest.groupIds")
@@ -46,6 +51,11 @@ package struct ShareGroupDescribeResponse: ResponseMessage {
     package var groups: [DescribedGroup] = []
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, groups: [DescribedGroup] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.groups = groups
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -80,6 +90,10 @@ package struct ShareGroupDescribeResponse: ResponseMessage {
 
         package init() {}
 
+        package init(topicPartitions: [TopicPartitions] = []) {
+            self.topicPartitions = topicPartitions
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicPartitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 19, "ShareGroupDescribeResponse.Assignment.topicPartitions")
@@ -112,6 +126,18 @@ package struct ShareGroupDescribeResponse: ResponseMessage {
         package var authorizedOperations: Int32 = -2147483648
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, errorMessage: String? = nil, groupId: String = "", groupState: String = "", groupEpoch: Int32 = 0, assignmentEpoch: Int32 = 0, assignorName: String = "", members: [Member] = [], authorizedOperations: Int32 = -2147483648) {
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.groupId = groupId
+            self.groupState = groupState
+            self.groupEpoch = groupEpoch
+            self.assignmentEpoch = assignmentEpoch
+            self.assignorName = assignorName
+            self.members = members
+            self.authorizedOperations = authorizedOperations
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -164,6 +190,16 @@ package struct ShareGroupDescribeResponse: ResponseMessage {
 
         package init() {}
 
+        package init(memberId: String = "", rackId: String? = nil, memberEpoch: Int32 = 0, clientId: String = "", clientHost: String = "", subscribedTopicNames: [String] = [], assignment: Assignment = Assignment()) {
+            self.memberId = memberId
+            self.rackId = rackId
+            self.memberEpoch = memberEpoch
+            self.clientId = clientId
+            self.clientHost = clientHost
+            self.subscribedTopicNames = subscribedTopicNames
+            self.assignment = assignment
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.memberId = try readString(frame, &at, flexible: true, "ShareGroupDescribeResponse.groups.members.memberId")
@@ -207,6 +243,12 @@ package struct ShareGroupDescribeResponse: ResponseMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, topicName: String = "", partitions: [Int32] = []) {
+            self.topicId = topicId
+            self.topicName = topicName
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

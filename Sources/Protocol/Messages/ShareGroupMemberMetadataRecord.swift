@@ -14,6 +14,11 @@ package struct ShareGroupMemberMetadataKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "", memberId: String = "") {
+        self.groupId = groupId
+        self.memberId = memberId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ShareGroupMemberMetadataKey.groupId")
@@ -48,6 +53,13 @@ package struct ShareGroupMemberMetadataValue: VersionedMessage {
     package var subscribedTopicNames: [String] = []
 
     package init() {}
+
+    package init(rackId: String? = "", clientId: String = "", clientHost: String = "", subscribedTopicNames: [String] = []) {
+        self.rackId = rackId
+        self.clientId = clientId
+        self.clientHost = clientHost
+        self.subscribedTopicNames = subscribedTopicNames
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

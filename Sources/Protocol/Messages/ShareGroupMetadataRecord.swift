@@ -13,6 +13,10 @@ package struct ShareGroupMetadataKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "") {
+        self.groupId = groupId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ShareGroupMetadataKey.groupId")
@@ -42,6 +46,11 @@ package struct ShareGroupMetadataValue: VersionedMessage {
     package var metadataHash: Int64 = 0
 
     package init() {}
+
+    package init(epoch: Int32 = 0, metadataHash: Int64 = 0) {
+        self.epoch = epoch
+        self.metadataHash = metadataHash
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

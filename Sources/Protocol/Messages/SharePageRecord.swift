@@ -17,6 +17,13 @@ package struct SharePageKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "", topicId: UUID128 = UUID128.zero, partition: Int32 = 0, slot: Int32 = 0) {
+        self.groupId = groupId
+        self.topicId = topicId
+        self.partition = partition
+        self.slot = slot
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "SharePageKey.groupId")
@@ -53,6 +60,12 @@ package struct SharePageValue: VersionedMessage {
     package var entries: [UInt8] = []
 
     package init() {}
+
+    package init(generation: Int32 = 0, number: Int64 = 0, entries: [UInt8] = []) {
+        self.generation = generation
+        self.number = number
+        self.entries = entries
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -16,6 +16,12 @@ package struct ShareQueueKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "", topicId: UUID128 = UUID128.zero, partition: Int32 = 0) {
+        self.groupId = groupId
+        self.topicId = topicId
+        self.partition = partition
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ShareQueueKey.groupId")
@@ -53,8 +59,21 @@ package struct ShareQueueValue: VersionedMessage {
     package var lastLeaderEpoch: Int32 = -1
     package var deadCount: Int64 = 0
     package var expiredCount: Int64 = 0
+    package var topicName: String = ""
 
     package init() {}
+
+    package init(generation: Int32 = 0, metadataOffset: Int64 = 0, stateEpoch: Int32 = 0, sequence: Int64 = 0, nextOffset: Int64 = -1, lastLeaderEpoch: Int32 = -1, deadCount: Int64 = 0, expiredCount: Int64 = 0, topicName: String = "") {
+        self.generation = generation
+        self.metadataOffset = metadataOffset
+        self.stateEpoch = stateEpoch
+        self.sequence = sequence
+        self.nextOffset = nextOffset
+        self.lastLeaderEpoch = lastLeaderEpoch
+        self.deadCount = deadCount
+        self.expiredCount = expiredCount
+        self.topicName = topicName
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -66,12 +85,25 @@ package struct ShareQueueValue: VersionedMessage {
         self.lastLeaderEpoch = try readInt32(frame, &at, "ShareQueueValue.lastLeaderEpoch")
         self.deadCount = try readInt64(frame, &at, "ShareQueueValue.deadCount")
         self.expiredCount = try readInt64(frame, &at, "ShareQueueValue.expiredCount")
-        try skipTags(frame, &at, "ShareQueueValue")
+        var tagsLeft: UInt32 = try readUVarint(frame, &at, "ShareQueueValue")
+        while let tag = try nextTag(frame, &at, &tagsLeft, "ShareQueueValue") {
+            switch tag.number {
+            case 0:
+                self.topicName = try readString(frame, &at, flexible: true, "ShareQueueValue.topicName")
+            default:
+                at = tag.end
+            }
+            try checkEnd(of: tag, at, "ShareQueueValue")
+        }
     }
 
     @inline(never)
     package func size(version: Int16) -> Int {
-        return 53
+        var size: Int = 53
+        if !self.topicName.isEmpty {
+            size += taggedFieldSize(0, byteCount: stringSize(self.topicName, flexible: true))
+        }
+        return size
     }
 
     @inline(never)
@@ -84,6 +116,12 @@ package struct ShareQueueValue: VersionedMessage {
         writeInt32(self.lastLeaderEpoch, out, &at)
         writeInt64(self.deadCount, out, &at)
         writeInt64(self.expiredCount, out, &at)
-        writeUVarint(0, out, &at)
+        var tags: UInt32 = 0
+        if !self.topicName.isEmpty { tags += 1 }
+        writeUVarint(tags, out, &at)
+        if !self.topicName.isEmpty {
+            writeTag(0, byteCount: stringSize(self.topicName, flexible: true), out, &at)
+            writeString(self.topicName, out, &at, flexible: true)
+        }
     }
 }

@@ -14,6 +14,11 @@ package struct StreamsGroupCurrentMemberAssignmentKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "", memberId: String = "") {
+        self.groupId = groupId
+        self.memberId = memberId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "StreamsGroupCurrentMemberAssignmentKey.groupId")
@@ -53,6 +58,18 @@ package struct StreamsGroupCurrentMemberAssignmentValue: VersionedMessage {
     package var warmupTasksPendingRevocation: [TaskIds] = []
 
     package init() {}
+
+    package init(memberEpoch: Int32 = 0, previousMemberEpoch: Int32 = 0, state: Int8 = 0, activeTasks: [TaskIds] = [], standbyTasks: [TaskIds] = [], warmupTasks: [TaskIds] = [], activeTasksPendingRevocation: [TaskIds] = [], standbyTasksPendingRevocation: [TaskIds] = [], warmupTasksPendingRevocation: [TaskIds] = []) {
+        self.memberEpoch = memberEpoch
+        self.previousMemberEpoch = previousMemberEpoch
+        self.state = state
+        self.activeTasks = activeTasks
+        self.standbyTasks = standbyTasks
+        self.warmupTasks = warmupTasks
+        self.activeTasksPendingRevocation = activeTasksPendingRevocation
+        self.standbyTasksPendingRevocation = standbyTasksPendingRevocation
+        self.warmupTasksPendingRevocation = warmupTasksPendingRevocation
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -100,6 +117,12 @@ package struct StreamsGroupCurrentMemberAssignmentValue: VersionedMessage {
         package var assignmentEpochs: [Int32]? = []
 
         package init() {}
+
+        package init(subtopologyId: String = "", partitions: [Int32] = [], assignmentEpochs: [Int32]? = []) {
+            self.subtopologyId = subtopologyId
+            self.partitions = partitions
+            self.assignmentEpochs = assignmentEpochs
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

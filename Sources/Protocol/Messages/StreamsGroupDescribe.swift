@@ -16,6 +16,13 @@ package struct StreamsGroupDescribeRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupIds: [String] = [], includeAuthorizedOperations: Bool = false, includeTopologyDescription: Bool = false, includeRebalances: Bool = false) {
+        self.groupIds = groupIds
+        self.includeAuthorizedOperations = includeAuthorizedOperations
+        self.includeTopologyDescription = includeTopologyDescription
+        self.includeRebalances = includeRebalances
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupIds = try readStrings(frame, &at, flexible: true, "StreamsGroupDescribeRequest.groupIds")
@@ -76,6 +83,11 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, groups: [DescribedGroup] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.groups = groups
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "StreamsGroupDescribeResponse.throttleTimeMs")
@@ -110,6 +122,12 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
         package var warmupTasks: [TaskIds] = []
 
         package init() {}
+
+        package init(activeTasks: [TaskIds] = [], standbyTasks: [TaskIds] = [], warmupTasks: [TaskIds] = []) {
+            self.activeTasks = activeTasks
+            self.standbyTasks = standbyTasks
+            self.warmupTasks = warmupTasks
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -154,6 +172,23 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
         package var problem: String = ""
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, errorMessage: String? = nil, groupId: String = "", groupState: String = "", groupEpoch: Int32 = 0, assignmentEpoch: Int32 = 0, topology: Topology? = nil, members: [Member] = [], authorizedOperations: Int32 = -2147483648, topologyDescription: TopologyDescription? = nil, topologyDescriptionStatus: Int8 = 0, assignorName: String? = nil, rebalances: [Rebalance] = [], problem: String = "") {
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+            self.groupId = groupId
+            self.groupState = groupState
+            self.groupEpoch = groupEpoch
+            self.assignmentEpoch = assignmentEpoch
+            self.topology = topology
+            self.members = members
+            self.authorizedOperations = authorizedOperations
+            self.topologyDescription = topologyDescription
+            self.topologyDescriptionStatus = topologyDescriptionStatus
+            self.assignorName = assignorName
+            self.rebalances = rebalances
+            self.problem = problem
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -246,6 +281,11 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
 
         package init() {}
 
+        package init(host: String = "", port: UInt16 = 0) {
+            self.host = host
+            self.port = port
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.host = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.Endpoint.host")
@@ -273,6 +313,11 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
         package var value: String = ""
 
         package init() {}
+
+        package init(key: String = "", value: String = "") {
+            self.key = key
+            self.value = value
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -315,6 +360,24 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
         package var isClassic: Bool = false
 
         package init() {}
+
+        package init(memberId: String = "", memberEpoch: Int32 = 0, instanceId: String? = nil, rackId: String? = nil, clientId: String = "", clientHost: String = "", topologyEpoch: Int32 = 0, processId: String = "", userEndpoint: Endpoint? = nil, clientTags: [KeyValue] = [], taskOffsets: [TaskOffset] = [], taskEndOffsets: [TaskOffset] = [], assignment: Assignment = Assignment(), targetAssignment: Assignment = Assignment(), isClassic: Bool = false) {
+            self.memberId = memberId
+            self.memberEpoch = memberEpoch
+            self.instanceId = instanceId
+            self.rackId = rackId
+            self.clientId = clientId
+            self.clientHost = clientHost
+            self.topologyEpoch = topologyEpoch
+            self.processId = processId
+            self.userEndpoint = userEndpoint
+            self.clientTags = clientTags
+            self.taskOffsets = taskOffsets
+            self.taskEndOffsets = taskEndOffsets
+            self.assignment = assignment
+            self.targetAssignment = targetAssignment
+            self.isClassic = isClassic
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -382,6 +445,12 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
 
         package init() {}
 
+        package init(epoch: Int32 = 0, time: Int64 = 0, cause: String = "") {
+            self.epoch = epoch
+            self.time = time
+            self.cause = cause
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.epoch = try readInt32(frame, &at, "StreamsGroupDescribeResponse.groups.rebalances.epoch")
@@ -414,6 +483,14 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
         package var repartitionSourceTopics: [TopicInfo] = []
 
         package init() {}
+
+        package init(subtopologyId: String = "", sourceTopics: [String] = [], repartitionSinkTopics: [String] = [], stateChangelogTopics: [TopicInfo] = [], repartitionSourceTopics: [TopicInfo] = []) {
+            self.subtopologyId = subtopologyId
+            self.sourceTopics = sourceTopics
+            self.repartitionSinkTopics = repartitionSinkTopics
+            self.stateChangelogTopics = stateChangelogTopics
+            self.repartitionSourceTopics = repartitionSourceTopics
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -453,6 +530,11 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
 
         package init() {}
 
+        package init(subtopologyId: String = "", partitions: [Int32] = []) {
+            self.subtopologyId = subtopologyId
+            self.partitions = partitions
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.TaskIds.subtopologyId")
@@ -482,6 +564,12 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
         package var offset: Int64 = 0
 
         package init() {}
+
+        package init(subtopologyId: String = "", partition: Int32 = 0, offset: Int64 = 0) {
+            self.subtopologyId = subtopologyId
+            self.partition = partition
+            self.offset = offset
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -514,6 +602,13 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
         package var topicConfigs: [KeyValue] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: Int32 = 0, replicationFactor: Int16 = 0, topicConfigs: [KeyValue] = []) {
+            self.name = name
+            self.partitions = partitions
+            self.replicationFactor = replicationFactor
+            self.topicConfigs = topicConfigs
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -548,6 +643,11 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
 
         package init() {}
 
+        package init(epoch: Int32 = 0, subtopologies: [Subtopology]? = nil) {
+            self.epoch = epoch
+            self.subtopologies = subtopologies
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.epoch = try readInt32(frame, &at, "StreamsGroupDescribeResponse.groups.topology.epoch")
@@ -575,6 +675,11 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
         package var globalStores: [TopologyDescriptionGlobalStore] = []
 
         package init() {}
+
+        package init(subtopologies: [TopologyDescriptionSubtopology] = [], globalStores: [TopologyDescriptionGlobalStore] = []) {
+            self.subtopologies = subtopologies
+            self.globalStores = globalStores
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -604,6 +709,11 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
         package var processor: TopologyDescriptionNode = TopologyDescriptionNode()
 
         package init() {}
+
+        package init(source: TopologyDescriptionNode = TopologyDescriptionNode(), processor: TopologyDescriptionNode = TopologyDescriptionNode()) {
+            self.source = source
+            self.processor = processor
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -637,6 +747,15 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
         package var successors: [String] = []
 
         package init() {}
+
+        package init(name: String = "", nodeType: Int8 = 0, sourceTopics: [String] = [], sinkTopic: String? = nil, stores: [String] = [], successors: [String] = []) {
+            self.name = name
+            self.nodeType = nodeType
+            self.sourceTopics = sourceTopics
+            self.sinkTopic = sinkTopic
+            self.stores = stores
+            self.successors = successors
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -677,6 +796,11 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
         package var nodes: [TopologyDescriptionNode] = []
 
         package init() {}
+
+        package init(subtopologyId: String = "", nodes: [TopologyDescriptionNode] = []) {
+            self.subtopologyId = subtopologyId
+            self.nodes = nodes
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -29,6 +29,26 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
     package init() {}
 
+    package init(groupId: String = "", memberId: String = "", memberEpoch: Int32 = 0, endpointInformationEpoch: Int32 = 0, instanceId: String? = nil, rackId: String? = nil, rebalanceTimeoutMs: Int32 = -1, topology: Topology? = nil, activeTasks: [TaskIds]? = nil, standbyTasks: [TaskIds]? = nil, warmupTasks: [TaskIds]? = nil, processId: String? = nil, userEndpoint: Endpoint? = nil, clientTags: [KeyValue]? = nil, taskOffsets: [TaskOffset]? = nil, taskEndOffsets: [TaskOffset]? = nil, shutdownApplication: Bool = false) {
+        self.groupId = groupId
+        self.memberId = memberId
+        self.memberEpoch = memberEpoch
+        self.endpointInformationEpoch = endpointInformationEpoch
+        self.instanceId = instanceId
+        self.rackId = rackId
+        self.rebalanceTimeoutMs = rebalanceTimeoutMs
+        self.topology = topology
+        self.activeTasks = activeTasks
+        self.standbyTasks = standbyTasks
+        self.warmupTasks = warmupTasks
+        self.processId = processId
+        self.userEndpoint = userEndpoint
+        self.clientTags = clientTags
+        self.taskOffsets = taskOffsets
+        self.taskEndOffsets = taskEndOffsets
+        self.shutdownApplication = shutdownApplication
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.groupId")
@@ -99,6 +119,12 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        package init(sourceTopics: [Int16] = [], sourceTopicRegex: [Int16] = [], repartitionSourceTopics: [Int16] = []) {
+            self.sourceTopics = sourceTopics
+            self.sourceTopicRegex = sourceTopicRegex
+            self.repartitionSourceTopics = repartitionSourceTopics
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.sourceTopics = try readIntegers(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.topology.subtopologies.copartitionGroups.sourceTopics")
@@ -131,6 +157,11 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        package init(host: String = "", port: UInt16 = 0) {
+            self.host = host
+            self.port = port
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.host = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.Endpoint.host")
@@ -158,6 +189,11 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
         package var value: String = ""
 
         package init() {}
+
+        package init(key: String = "", value: String = "") {
+            self.key = key
+            self.value = value
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -192,6 +228,16 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
         package var copartitionGroups: [CopartitionGroup] = []
 
         package init() {}
+
+        package init(subtopologyId: String = "", sourceTopics: [String] = [], sourceTopicRegex: [String] = [], stateChangelogTopics: [TopicInfo] = [], repartitionSinkTopics: [String] = [], repartitionSourceTopics: [TopicInfo] = [], copartitionGroups: [CopartitionGroup] = []) {
+            self.subtopologyId = subtopologyId
+            self.sourceTopics = sourceTopics
+            self.sourceTopicRegex = sourceTopicRegex
+            self.stateChangelogTopics = stateChangelogTopics
+            self.repartitionSinkTopics = repartitionSinkTopics
+            self.repartitionSourceTopics = repartitionSourceTopics
+            self.copartitionGroups = copartitionGroups
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -237,6 +283,11 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        package init(subtopologyId: String = "", partitions: [Int32] = []) {
+            self.subtopologyId = subtopologyId
+            self.partitions = partitions
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.TaskIds.subtopologyId")
@@ -266,6 +317,12 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
         package var offset: Int64 = 0
 
         package init() {}
+
+        package init(subtopologyId: String = "", partition: Int32 = 0, offset: Int64 = 0) {
+            self.subtopologyId = subtopologyId
+            self.partition = partition
+            self.offset = offset
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -299,6 +356,13 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        package init(name: String = "", partitions: Int32 = 0, replicationFactor: Int16 = 0, topicConfigs: [KeyValue] = []) {
+            self.name = name
+            self.partitions = partitions
+            self.replicationFactor = replicationFactor
+            self.topicConfigs = topicConfigs
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.TopicInfo.name")
@@ -331,6 +395,11 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
         package var subtopologies: [Subtopology] = []
 
         package init() {}
+
+        package init(epoch: Int32 = 0, subtopologies: [Subtopology] = []) {
+            self.epoch = epoch
+            self.subtopologies = subtopologies
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -378,6 +447,25 @@ package struct StreamsGroupHeartbeatResponse: ResponseMessage {
     package var partitionsByUserEndpoint: [EndpointToPartitions]? = nil
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, memberId: String = "", memberEpoch: Int32 = 0, heartbeatIntervalMs: Int32 = 0, acceptableRecoveryLagLegacy: Int32 = 0, taskOffsetIntervalMs: Int32 = 0, acceptableRecoveryLag: Int64 = -1, status: [Status]? = [], activeTasks: [TaskIds]? = nil, standbyTasks: [TaskIds]? = nil, warmupTasks: [TaskIds]? = nil, topologyDescriptionRequired: Bool = false, endpointInformationEpoch: Int32 = 0, partitionsByUserEndpoint: [EndpointToPartitions]? = nil) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.memberId = memberId
+        self.memberEpoch = memberEpoch
+        self.heartbeatIntervalMs = heartbeatIntervalMs
+        self.acceptableRecoveryLagLegacy = acceptableRecoveryLagLegacy
+        self.taskOffsetIntervalMs = taskOffsetIntervalMs
+        self.acceptableRecoveryLag = acceptableRecoveryLag
+        self.status = status
+        self.activeTasks = activeTasks
+        self.standbyTasks = standbyTasks
+        self.warmupTasks = warmupTasks
+        self.topologyDescriptionRequired = topologyDescriptionRequired
+        self.endpointInformationEpoch = endpointInformationEpoch
+        self.partitionsByUserEndpoint = partitionsByUserEndpoint
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -468,6 +556,11 @@ package struct StreamsGroupHeartbeatResponse: ResponseMessage {
 
         package init() {}
 
+        package init(host: String = "", port: UInt16 = 0) {
+            self.host = host
+            self.port = port
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.host = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatResponse.Endpoint.host")
@@ -496,6 +589,12 @@ package struct StreamsGroupHeartbeatResponse: ResponseMessage {
         package var standbyPartitions: [TopicPartition] = []
 
         package init() {}
+
+        package init(userEndpoint: Endpoint = Endpoint(), activePartitions: [TopicPartition] = [], standbyPartitions: [TopicPartition] = []) {
+            self.userEndpoint = userEndpoint
+            self.activePartitions = activePartitions
+            self.standbyPartitions = standbyPartitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -529,6 +628,11 @@ package struct StreamsGroupHeartbeatResponse: ResponseMessage {
 
         package init() {}
 
+        package init(statusCode: Int8 = 0, statusDetail: String = "") {
+            self.statusCode = statusCode
+            self.statusDetail = statusDetail
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.statusCode = try readInt8(frame, &at, "StreamsGroupHeartbeatResponse.Status.statusCode")
@@ -556,6 +660,11 @@ package struct StreamsGroupHeartbeatResponse: ResponseMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(subtopologyId: String = "", partitions: [Int32] = []) {
+            self.subtopologyId = subtopologyId
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -585,6 +694,11 @@ package struct StreamsGroupHeartbeatResponse: ResponseMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(topic: String = "", partitions: [Int32] = []) {
+            self.topic = topic
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -14,6 +14,11 @@ package struct StreamsGroupMemberMetadataKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "", memberId: String = "") {
+        self.groupId = groupId
+        self.memberId = memberId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "StreamsGroupMemberMetadataKey.groupId")
@@ -53,6 +58,18 @@ package struct StreamsGroupMemberMetadataValue: VersionedMessage {
     package var clientTags: [KeyValue] = []
 
     package init() {}
+
+    package init(instanceId: String? = "", rackId: String? = "", clientId: String = "", clientHost: String = "", rebalanceTimeoutMs: Int32 = -1, topologyEpoch: Int32 = 0, processId: String = "", userEndpoint: Endpoint? = nil, clientTags: [KeyValue] = []) {
+        self.instanceId = instanceId
+        self.rackId = rackId
+        self.clientId = clientId
+        self.clientHost = clientHost
+        self.rebalanceTimeoutMs = rebalanceTimeoutMs
+        self.topologyEpoch = topologyEpoch
+        self.processId = processId
+        self.userEndpoint = userEndpoint
+        self.clientTags = clientTags
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -101,6 +118,11 @@ package struct StreamsGroupMemberMetadataValue: VersionedMessage {
 
         package init() {}
 
+        package init(host: String = "", port: UInt16 = 0) {
+            self.host = host
+            self.port = port
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.host = try readString(frame, &at, flexible: true, "StreamsGroupMemberMetadataValue.Endpoint.host")
@@ -128,6 +150,11 @@ package struct StreamsGroupMemberMetadataValue: VersionedMessage {
         package var value: String = ""
 
         package init() {}
+
+        package init(key: String = "", value: String = "") {
+            self.key = key
+            self.value = value
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -13,6 +13,10 @@ package struct StreamsGroupMetadataKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "") {
+        self.groupId = groupId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "StreamsGroupMetadataKey.groupId")
@@ -46,6 +50,15 @@ package struct StreamsGroupMetadataValue: VersionedMessage {
     package var failedDescriptionTopologyEpoch: Int32 = -1
 
     package init() {}
+
+    package init(epoch: Int32 = 0, metadataHash: Int64 = 0, validatedTopologyEpoch: Int32 = -1, lastAssignmentConfigs: [LastAssignmentConfig]? = [], storedDescriptionTopologyEpoch: Int32 = -1, failedDescriptionTopologyEpoch: Int32 = -1) {
+        self.epoch = epoch
+        self.metadataHash = metadataHash
+        self.validatedTopologyEpoch = validatedTopologyEpoch
+        self.lastAssignmentConfigs = lastAssignmentConfigs
+        self.storedDescriptionTopologyEpoch = storedDescriptionTopologyEpoch
+        self.failedDescriptionTopologyEpoch = failedDescriptionTopologyEpoch
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -120,6 +133,11 @@ package struct StreamsGroupMetadataValue: VersionedMessage {
         package var value: String = ""
 
         package init() {}
+
+        package init(key: String = "", value: String = "") {
+            self.key = key
+            self.value = value
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

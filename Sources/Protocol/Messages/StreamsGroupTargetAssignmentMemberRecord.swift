@@ -14,6 +14,11 @@ package struct StreamsGroupTargetAssignmentMemberKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "", memberId: String = "") {
+        self.groupId = groupId
+        self.memberId = memberId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "StreamsGroupTargetAssignmentMemberKey.groupId")
@@ -48,6 +53,12 @@ package struct StreamsGroupTargetAssignmentMemberValue: VersionedMessage {
 
     package init() {}
 
+    package init(activeTasks: [TaskIds] = [], standbyTasks: [TaskIds] = [], warmupTasks: [TaskIds] = []) {
+        self.activeTasks = activeTasks
+        self.standbyTasks = standbyTasks
+        self.warmupTasks = warmupTasks
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.activeTasks = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "StreamsGroupTargetAssignmentMemberValue.activeTasks")
@@ -78,6 +89,11 @@ package struct StreamsGroupTargetAssignmentMemberValue: VersionedMessage {
         package var partitions: [Int32] = []
 
         package init() {}
+
+        package init(subtopologyId: String = "", partitions: [Int32] = []) {
+            self.subtopologyId = subtopologyId
+            self.partitions = partitions
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -13,6 +13,10 @@ package struct StreamsGroupTargetAssignmentMetadataKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "") {
+        self.groupId = groupId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "StreamsGroupTargetAssignmentMetadataKey.groupId")
@@ -42,6 +46,11 @@ package struct StreamsGroupTargetAssignmentMetadataValue: VersionedMessage {
     package var assignmentTimestamp: Int64 = 0
 
     package init() {}
+
+    package init(assignmentEpoch: Int32 = 0, assignmentTimestamp: Int64 = 0) {
+        self.assignmentEpoch = assignmentEpoch
+        self.assignmentTimestamp = assignmentTimestamp
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -13,6 +13,10 @@ package struct StreamsGroupTopologyKey: VersionedMessage {
 
     package init() {}
 
+    package init(groupId: String = "") {
+        self.groupId = groupId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "StreamsGroupTopologyKey.groupId")
@@ -43,6 +47,11 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
 
     package init() {}
 
+    package init(epoch: Int32 = 0, subtopologies: [Subtopology] = []) {
+        self.epoch = epoch
+        self.subtopologies = subtopologies
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.epoch = try readInt32(frame, &at, "StreamsGroupTopologyValue.epoch")
@@ -70,6 +79,12 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
         package var repartitionSourceTopics: [Int16] = []
 
         package init() {}
+
+        package init(sourceTopics: [Int16] = [], sourceTopicRegex: [Int16] = [], repartitionSourceTopics: [Int16] = []) {
+            self.sourceTopics = sourceTopics
+            self.sourceTopicRegex = sourceTopicRegex
+            self.repartitionSourceTopics = repartitionSourceTopics
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -107,6 +122,16 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
         package var copartitionGroups: [CopartitionGroup] = []
 
         package init() {}
+
+        package init(subtopologyId: String = "", sourceTopics: [String] = [], sourceTopicRegex: [String] = [], stateChangelogTopics: [TopicInfo] = [], repartitionSinkTopics: [String] = [], repartitionSourceTopics: [TopicInfo] = [], copartitionGroups: [CopartitionGroup] = []) {
+            self.subtopologyId = subtopologyId
+            self.sourceTopics = sourceTopics
+            self.sourceTopicRegex = sourceTopicRegex
+            self.stateChangelogTopics = stateChangelogTopics
+            self.repartitionSinkTopics = repartitionSinkTopics
+            self.repartitionSourceTopics = repartitionSourceTopics
+            self.copartitionGroups = copartitionGroups
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -152,6 +177,11 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
 
         package init() {}
 
+        package init(key: String = "", value: String = "") {
+            self.key = key
+            self.value = value
+        }
+
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.key = try readString(frame, &at, flexible: true, "StreamsGroupTopologyValue.TopicConfig.key")
@@ -182,6 +212,13 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
         package var topicConfigs: [TopicConfig] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: Int32 = 0, replicationFactor: Int16 = 0, topicConfigs: [TopicConfig] = []) {
+            self.name = name
+            self.partitions = partitions
+            self.replicationFactor = replicationFactor
+            self.topicConfigs = topicConfigs
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

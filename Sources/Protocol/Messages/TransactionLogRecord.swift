@@ -13,6 +13,10 @@ package struct TransactionLogKey: VersionedMessage {
 
     package init() {}
 
+    package init(transactionalId: String = "") {
+        self.transactionalId = transactionalId
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.transactionalId = try readString(frame, &at, flexible: false, "TransactionLogKey.transactionalId")
@@ -51,6 +55,20 @@ package struct TransactionLogValue: VersionedMessage {
     package var clientTransactionVersion: Int16 = 0  // 1+
 
     package init() {}
+
+    package init(producerId: Int64 = 0, previousProducerId: Int64 = -1, nextProducerId: Int64 = -1, producerEpoch: Int16 = 0, nextProducerEpoch: Int16 = -1, transactionTimeoutMs: Int32 = 0, transactionStatus: Int8 = 0, transactionPartitions: [PartitionsSchema]? = [], transactionLastUpdateTimestampMs: Int64 = 0, transactionStartTimestampMs: Int64 = 0, clientTransactionVersion: Int16 = 0) {
+        self.producerId = producerId
+        self.previousProducerId = previousProducerId
+        self.nextProducerId = nextProducerId
+        self.producerEpoch = producerEpoch
+        self.nextProducerEpoch = nextProducerEpoch
+        self.transactionTimeoutMs = transactionTimeoutMs
+        self.transactionStatus = transactionStatus
+        self.transactionPartitions = transactionPartitions
+        self.transactionLastUpdateTimestampMs = transactionLastUpdateTimestampMs
+        self.transactionStartTimestampMs = transactionStartTimestampMs
+        self.clientTransactionVersion = clientTransactionVersion
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -150,6 +168,11 @@ package struct TransactionLogValue: VersionedMessage {
         package var partitionIds: [Int32] = []
 
         package init() {}
+
+        package init(topic: String = "", partitionIds: [Int32] = []) {
+            self.topic = topic
+            self.partitionIds = partitionIds
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -21,6 +21,17 @@ package struct TxnOffsetCommitRequest: RequestMessage {
 
     package init() {}
 
+    package init(transactionalId: String = "", groupId: String = "", producerId: Int64 = 0, producerEpoch: Int16 = 0, generationIdOrMemberEpoch: Int32 = -1, memberId: String = "", groupInstanceId: String? = nil, topics: [TxnOffsetCommitRequestTopic] = []) {
+        self.transactionalId = transactionalId
+        self.groupId = groupId
+        self.producerId = producerId
+        self.producerEpoch = producerEpoch
+        self.generationIdOrMemberEpoch = generationIdOrMemberEpoch
+        self.memberId = memberId
+        self.groupInstanceId = groupInstanceId
+        self.topics = topics
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
@@ -86,6 +97,13 @@ package struct TxnOffsetCommitRequest: RequestMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, committedOffset: Int64 = 0, committedLeaderEpoch: Int32 = -1, committedMetadata: String? = "") {
+            self.partitionIndex = partitionIndex
+            self.committedOffset = committedOffset
+            self.committedLeaderEpoch = committedLeaderEpoch
+            self.committedMetadata = committedMetadata
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
@@ -135,6 +153,12 @@ package struct TxnOffsetCommitRequest: RequestMessage {
         package var partitions: [TxnOffsetCommitRequestPartition] = []
 
         package init() {}
+
+        package init(name: String = "", topicId: UUID128 = UUID128.zero, partitions: [TxnOffsetCommitRequestPartition] = []) {
+            self.name = name
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -195,6 +219,11 @@ package struct TxnOffsetCommitResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, topics: [TxnOffsetCommitResponseTopic] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.topics = topics
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
@@ -241,6 +270,11 @@ package struct TxnOffsetCommitResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, errorCode: Int16 = 0) {
+            self.partitionIndex = partitionIndex
+            self.errorCode = errorCode
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
@@ -278,6 +312,12 @@ package struct TxnOffsetCommitResponse: ResponseMessage {
         package var partitions: [TxnOffsetCommitResponsePartition] = []
 
         package init() {}
+
+        package init(name: String = "", topicId: UUID128 = UUID128.zero, partitions: [TxnOffsetCommitResponsePartition] = []) {
+            self.name = name
+            self.topicId = topicId
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

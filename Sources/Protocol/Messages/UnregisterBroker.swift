@@ -13,6 +13,10 @@ package struct UnregisterBrokerRequest: RequestMessage {
 
     package init() {}
 
+    package init(brokerId: Int32 = 0) {
+        self.brokerId = brokerId
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.brokerId = try readInt32(frame, &at, "UnregisterBrokerRequest.brokerId")
@@ -41,6 +45,12 @@ package struct UnregisterBrokerResponse: ResponseMessage {
     package var errorMessage: String? = ""
 
     package init() {}
+
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = "") {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+    }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

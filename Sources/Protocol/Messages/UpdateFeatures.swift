@@ -15,6 +15,12 @@ package struct UpdateFeaturesRequest: RequestMessage {
 
     package init() {}
 
+    package init(timeoutMs: Int32 = 60000, featureUpdates: [FeatureUpdateKey] = [], validateOnly: Bool = false) {
+        self.timeoutMs = timeoutMs
+        self.featureUpdates = featureUpdates
+        self.validateOnly = validateOnly
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.timeoutMs = try readInt32(frame, &at, "UpdateFeaturesRequest.timeoutMs")
@@ -53,6 +59,13 @@ package struct UpdateFeaturesRequest: RequestMessage {
         package var upgradeType: Int8 = 1  // 1+
 
         package init() {}
+
+        package init(feature: String = "", maxVersionLevel: Int16 = 0, allowDowngrade: Bool = false, upgradeType: Int8 = 1) {
+            self.feature = feature
+            self.maxVersionLevel = maxVersionLevel
+            self.allowDowngrade = allowDowngrade
+            self.upgradeType = upgradeType
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -109,6 +122,13 @@ package struct UpdateFeaturesResponse: ResponseMessage {
 
     package init() {}
 
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = "", results: [UpdatableFeatureResult] = []) {
+        self.throttleTimeMs = throttleTimeMs
+        self.errorCode = errorCode
+        self.errorMessage = errorMessage
+        self.results = results
+    }
+
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "UpdateFeaturesResponse.throttleTimeMs")
@@ -157,6 +177,12 @@ package struct UpdateFeaturesResponse: ResponseMessage {
         package var errorMessage: String? = ""
 
         package init() {}
+
+        package init(feature: String = "", errorCode: Int16 = 0, errorMessage: String? = "") {
+            self.feature = feature
+            self.errorCode = errorCode
+            self.errorMessage = errorMessage
+        }
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

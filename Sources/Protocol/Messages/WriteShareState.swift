@@ -14,6 +14,10 @@ package struct WriteShareStateRequest: RequestMessage {
 
     package init() {}
 
+    package init(queues: [Queue] = []) {
+        self.queues = queues
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.queues = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 63, "WriteShareStateRequest.queues")
@@ -38,6 +42,11 @@ package struct WriteShareStateRequest: RequestMessage {
         package var entries: [UInt8] = []
 
         package init() {}
+
+        package init(number: Int64 = 0, entries: [UInt8] = []) {
+            self.number = number
+            self.entries = entries
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -74,6 +83,19 @@ package struct WriteShareStateRequest: RequestMessage {
         package var pages: [Page] = []
 
         package init() {}
+
+        package init(groupId: String = "", topicId: UUID128 = UUID128.zero, partition: Int32 = 0, stateEpoch: Int32 = 0, sequence: Int64 = 0, nextOffset: Int64 = 0, lastLeaderEpoch: Int32 = 0, deadCount: Int64 = 0, expiredCount: Int64 = 0, pages: [Page] = []) {
+            self.groupId = groupId
+            self.topicId = topicId
+            self.partition = partition
+            self.stateEpoch = stateEpoch
+            self.sequence = sequence
+            self.nextOffset = nextOffset
+            self.lastLeaderEpoch = lastLeaderEpoch
+            self.deadCount = deadCount
+            self.expiredCount = expiredCount
+            self.pages = pages
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -124,6 +146,10 @@ package struct WriteShareStateResponse: ResponseMessage {
 
     package init() {}
 
+    package init(results: [QueueResult] = []) {
+        self.results = results
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.results = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 4, "WriteShareStateResponse.results")
@@ -155,6 +181,11 @@ package struct WriteShareStateResponse: ResponseMessage {
         package var isMemoryFull: Bool = false
 
         package init() {}
+
+        package init(errorCode: Int16 = 0, isMemoryFull: Bool = false) {
+            self.errorCode = errorCode
+            self.isMemoryFull = isMemoryFull
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -13,6 +13,10 @@ package struct WriteTxnMarkersRequest: RequestMessage {
 
     package init() {}
 
+    package init(markers: [WritableTxnMarker] = []) {
+        self.markers = markers
+    }
+
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
@@ -51,6 +55,15 @@ package struct WriteTxnMarkersRequest: RequestMessage {
         package var transactionVersion: Int8 = 0  // 2+
 
         package init() {}
+
+        package init(producerId: Int64 = 0, producerEpoch: Int16 = 0, transactionResult: Bool = false, topics: [WritableTxnMarkerTopic] = [], coordinatorEpoch: Int32 = 0, transactionVersion: Int8 = 0) {
+            self.producerId = producerId
+            self.producerEpoch = producerEpoch
+            self.transactionResult = transactionResult
+            self.topics = topics
+            self.coordinatorEpoch = coordinatorEpoch
+            self.transactionVersion = transactionVersion
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -105,6 +118,11 @@ package struct WriteTxnMarkersRequest: RequestMessage {
 
         package init() {}
 
+        package init(name: String = "", partitionIndexes: [Int32] = []) {
+            self.name = name
+            self.partitionIndexes = partitionIndexes
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
@@ -147,6 +165,10 @@ package struct WriteTxnMarkersResponse: ResponseMessage {
     package var markers: [WritableTxnMarkerResult] = []
 
     package init() {}
+
+    package init(markers: [WritableTxnMarkerResult] = []) {
+        self.markers = markers
+    }
 
     @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -194,6 +216,11 @@ package struct WriteTxnMarkersResponse: ResponseMessage {
 
         package init() {}
 
+        package init(partitionIndex: Int32 = 0, errorCode: Int16 = 0) {
+            self.partitionIndex = partitionIndex
+            self.errorCode = errorCode
+        }
+
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
@@ -230,6 +257,11 @@ package struct WriteTxnMarkersResponse: ResponseMessage {
         package var topics: [WritableTxnMarkerTopicResult] = []
 
         package init() {}
+
+        package init(producerId: Int64 = 0, topics: [WritableTxnMarkerTopicResult] = []) {
+            self.producerId = producerId
+            self.topics = topics
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
@@ -268,6 +300,11 @@ package struct WriteTxnMarkersResponse: ResponseMessage {
         package var partitions: [WritableTxnMarkerPartitionResult] = []
 
         package init() {}
+
+        package init(name: String = "", partitions: [WritableTxnMarkerPartitionResult] = []) {
+            self.name = name
+            self.partitions = partitions
+        }
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {

@@ -51,12 +51,3 @@ package func firstRecord(
         return nil
     }
 }
-
-/// The first of a batch's records that has its maximum timestamp (KIP-734); nil when none has what the header says.
-package func maxTimestampRecord(
-    in batch: RawSpan, header: BatchHeader, limit: Int, scratch: CodecScratch? = nil
-) throws(RecordError) -> (offset: Offset, timestamp: Timestamp)? {
-    try firstRecord(
-        atOrAfter: Timestamp(milliseconds: header.maxTimestamp), in: batch, header: header, limit: limit,
-        scratch: scratch)
-}

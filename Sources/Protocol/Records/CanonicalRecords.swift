@@ -29,7 +29,7 @@ extension [UInt8] {
         if let range { append(contentsOf: UnsafeRawBufferPointer(rebasing: payload[range])) }
     }
 
-    fileprivate mutating func appendVarint(_ value: Int64) {
+    mutating func appendVarint(_ value: Int64) {
         var raw = UInt64(bitPattern: value << 1 ^ value >> 63)
         while raw >= 0x80 {
             append(UInt8(truncatingIfNeeded: raw) | 0x80)

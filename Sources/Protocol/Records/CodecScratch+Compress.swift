@@ -6,7 +6,7 @@ import Vocabulary
 
 extension CodecScratch {
     /// The most that `count` bytes can become.
-    static func compressedBytesMax(_ codec: Codec, _ count: Int) -> Int {
+    package static func compressedBytesMax(_ codec: Codec, _ count: Int) -> Int {
         switch codec {
         case .none: return count
         // As zlib's own bound reckons for its usual window, with room for the framing.
@@ -25,7 +25,7 @@ extension CodecScratch {
     /// Compresses into `out`, which is `compressedBytesMax` large.
     ///
     /// - Returns: how many bytes it became.
-    func compress(
+    package func compress(
         _ input: UnsafeRawBufferPointer, _ codec: Codec, level: Int32, into out: UnsafeMutableRawBufferPointer
     ) -> Int {
         switch codec {

@@ -61,17 +61,8 @@ private func append(_ payload: RawSpan, _ range: Range<Int>, delta: Int64, to ou
     at += 1
     _ = try scanVarlong(payload, &at)
     var body = [attributes]
-    appendVarint(delta, to: &body)
+    body.appendVarint(delta)
     payload.extracting(at..<range.upperBound).withUnsafeBytes { body.append(contentsOf: $0) }
-    appendVarint(Int64(body.count), to: &out)
+    out.appendVarint(Int64(body.count))
     out += body
-}
-
-func appendVarint(_ value: Int64, to out: inout [UInt8]) {
-    var raw = UInt64(bitPattern: value << 1 ^ value >> 63)
-    while raw >= 0x80 {
-        out.append(UInt8(truncatingIfNeeded: raw) | 0x80)
-        raw >>= 7
-    }
-    out.append(UInt8(raw))
 }

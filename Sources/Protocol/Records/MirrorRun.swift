@@ -97,10 +97,10 @@ package struct MirrorRun: Sendable {
                 _ = try scanVarlong(payload, &field)
                 _ = try scanVarint(payload, &field)
                 var body: [UInt8] = [0]
-                appendVarint(record.timestampDelta, to: &body)
-                appendVarint(Int64(record.offsetDelta) - shift, to: &body)
+                body.appendVarint(record.timestampDelta)
+                body.appendVarint(Int64(record.offsetDelta) - shift)
                 payload.extracting(field..<at).withUnsafeBytes { body.append(contentsOf: $0) }
-                appendVarint(Int64(body.count), to: &kept)
+                kept.appendVarint(Int64(body.count))
                 kept += body
                 count += 1
             }

@@ -37,16 +37,6 @@ package func readUVarlong(_ frame: RawSpan, _ at: inout Int, _ field: StaticStri
     return value
 }
 
-/// Zigzag, 32 bits.
-@inlinable
-@inline(__always)
-package func readVarint(_ frame: RawSpan, _ at: inout Int, _ field: StaticString = "") throws(WireError)
-    -> Int32
-{
-    let raw = try readUVarint(frame, &at, field)
-    return Int32(bitPattern: raw >> 1) ^ -Int32(bitPattern: raw & 1)
-}
-
 /// Zigzag, 64 bits.
 @inlinable
 @inline(__always)

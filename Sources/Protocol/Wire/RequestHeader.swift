@@ -28,17 +28,6 @@ package struct RequestHeader: Equatable, Sendable {
         if version >= 2 { try skipTags(frame, &at, "RequestHeader") }
     }
 
-    /// The part that is the same in all versions: API, its version, and the correlation id.
-    package static func peek(
-        _ frame: RawSpan, at start: Int
-    ) throws(WireError) -> (apiKey: Int16, apiVersion: Int16, correlationID: Int32) {
-        var at = start
-        let apiKey = try readInt16(frame, &at, "RequestHeader.requestApiKey")
-        let apiVersion = try readInt16(frame, &at, "RequestHeader.requestApiVersion")
-        let correlationID = try readInt32(frame, &at, "RequestHeader.correlationId")
-        return (apiKey, apiVersion, correlationID)
-    }
-
     package func size(version: Int16) -> Int {
         var size = 8
         if version >= 1 { size += nullableStringSize(clientID, flexible: false) }

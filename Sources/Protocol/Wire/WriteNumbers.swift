@@ -82,13 +82,6 @@ package func writeUVarlong(_ value: UInt64, _ out: UnsafeMutableRawBufferPointer
     at += 1
 }
 
-/// Zigzag, 32 bits.
-@inlinable
-@inline(__always)
-package func writeVarint(_ value: Int32, _ out: UnsafeMutableRawBufferPointer, _ at: inout Int) {
-    writeUVarint(UInt32(bitPattern: value << 1 ^ value >> 31), out, &at)
-}
-
 /// Zigzag, 64 bits.
 @inlinable
 @inline(__always)
@@ -107,10 +100,6 @@ package func uvarintSize(_ value: UInt32) -> Int {
 package func uvarlongSize(_ value: UInt64) -> Int {
     value < 0x80 ? 1 : (70 - value.leadingZeroBitCount) / 7
 }
-
-@inlinable
-@inline(__always)
-package func varintSize(_ value: Int32) -> Int { uvarintSize(UInt32(bitPattern: value << 1 ^ value >> 31)) }
 
 @inlinable
 @inline(__always)

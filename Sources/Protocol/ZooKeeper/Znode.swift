@@ -131,5 +131,4 @@ package enum CreateMode: Int32, Sendable, CaseIterable {
     package var isSequential: Bool {
         self == .persistentSequential || self == .ephemeralSequential || self == .persistentSequentialWithTTL
     }
-    package var hasTTL: Bool { self == .persistentWithTTL || self == .persistentSequentialWithTTL }
 }

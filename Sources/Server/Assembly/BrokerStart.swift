@@ -8,6 +8,7 @@ package import Ports
 import Replicas
 import Requests
 package import Vocabulary
+package import Znodes
 
 /// A broker's start: its log directories are opened and known, then its loops are made, each on its own thread.
 ///
@@ -19,6 +20,7 @@ package struct BrokerStart: Sendable {
     let opened: [OpenedDirectory]
     private let directory: LogDirectory
     private let seed: UInt64
+    private let zookeeperSecurity: ZooKeeperSecurity
 
     /// Opens the directories. Blocks for reading.
     ///
@@ -31,7 +33,7 @@ package struct BrokerStart: Sendable {
     /// - Throws: when `DirectoryCheck` refuses a directory, or the first cannot be used.
     package init(
         config: BrokerConfig, disks: [any Disk], journals: [any Disk] = [], random: inout some RandomNumberGenerator, seed: UInt64,
-        features types: [any Feature.Type] = Features.types
+        features types: [any Feature.Type] = Features.types, zookeeperSecurity: ZooKeeperSecurity = ZooKeeperSecurity()
     ) throws(StartError) {
         var chance = SeededGenerator(seed: seed)
         let clusterID = try DirectoryCheck.run(config: config, disks: disks, journals: journals) ?? UUID128(using: &random).description
@@ -45,6 +47,7 @@ package struct BrokerStart: Sendable {
             throw StartError("Cannot use any directory of log.dirs: \(opened.last?.failure ?? "there is none")")
         }
         self.opened = opened
+        self.zookeeperSecurity = zookeeperSecurity
         self.directory = directory
         self.seed = chance.next()
         broker = Broker(
@@ -60,7 +63,7 @@ package struct BrokerStart: Sendable {
 
     /// The quorum loop, with what its log and its newest snapshot hold. Blocks for reading.
     package func quorumLoop(now: Moment) throws(StartError) -> QuorumLoop {
-        let loop = try QuorumLoop(features, directory, seed: seed, now: now)
+        let loop = try QuorumLoop(features, directory, zookeeperSecurity, seed: seed, now: now)
         // Only now, when the metadata log exists.
         DirectoryRoles.mark(opened.compactMap { $0.directory?.disk }, broker.config)
         return loop
@@ -83,7 +86,6 @@ package struct BrokerStart: Sendable {
         _ disks: [any Disk], _ journals: [any Disk], _ config: BrokerConfig, _ clusterID: String, _ random: inout some RandomNumberGenerator
     ) throws(StartError) -> [OpenedDirectory] {
         var opened: [OpenedDirectory] = []
-        let settings = config.journalBytesMax > 0 ? Journal.Settings(bytesMax: config.journalBytesMax) : nil
         let tailBudget = TailBudget(bytesMax: config.tailBytesMax)
         for (disk, place) in zip(disks, journals) {
             let isMetadataOnly = config.hasMetadataOnlyDirectory && opened.isEmpty
@@ -92,7 +94,7 @@ package struct BrokerStart: Sendable {
             do throws(LogDirectoryError) {
                 let directory = try LogDirectory.open(disk, identity: identity)
                 let journal = try directory.beginJournal(
-                    on: place, id: UUID128(using: &random), settings: isMetadataOnly || config.isControllerOnly ? nil : settings,
+                    on: place, id: UUID128(using: &random), settings: isMetadataOnly || config.isControllerOnly ? nil : journalSettings(config, on: place),
                     repairs: !config.quorum.isAlone)
                 opened.append(
                     OpenedDirectory(
@@ -110,6 +112,12 @@ package struct BrokerStart: Sendable {
             }
         }
         return opened
+    }
+
+    private static func journalSettings(_ config: BrokerConfig, on disk: any Disk) -> Journal.Settings? {
+        guard config.journalBytesMax > 0 else { return nil }
+        let total = config.journalFollowsThroughput ? (try? disk.space().total) ?? 0 : 0
+        return Journal.Settings(bytesMax: max(config.journalBytesMax, min(total / 64, 4 << 30)), initialBytesMax: config.journalBytesMax)
     }
 
     /// A disk that fails is left out; a directory that is someone else's must not be touched.

@@ -1,4 +1,5 @@
 import AdminAPIs
+import BalancingAPIs
 package import BrokerCore
 package import BrokerRuntime
 import ClientAPIs
@@ -28,6 +29,7 @@ extension Features {
         TieringFeature.self,
         ZnodesFeature.self,
         TelemetryFeature.self,
+        BalancingFeature.self,
     ]
 
     package init(_ broker: Broker) { self.init(Self.types, broker: broker) }

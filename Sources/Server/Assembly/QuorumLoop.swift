@@ -2,6 +2,7 @@ import BrokerCore
 package import BrokerRuntime
 import CommitLog
 import HealthChecks
+import MetadataLog
 package import Quorum
 import Requests
 package import Vocabulary
@@ -17,21 +18,21 @@ package final class QuorumLoop {
     let znodes: ZnodeServer
     private let turn: LoopTurn
     private let mailboxes = Mailboxes()
-    private let settings: ZooKeeperSettings
+    private let settings: CoordinationSettings
     private var reporter: QuorumReporter
     private var nextConnectionID: UInt64 = 0
     private var isStopped = false
 
     /// Brings up the loop on what its directory holds: the newest snapshot is read, and the log behind it.
-    init(_ features: Features, _ directory: LogDirectory, seed: UInt64, now: Moment) throws(StartError) {
+    init(_ features: Features, _ directory: LogDirectory, _ security: ZooKeeperSecurity, seed: UInt64, now: Moment) throws(StartError) {
         let broker = features.broker
         var chance = SeededGenerator(seed: seed)
         turn = LoopTurn(now: now, clock: broker.clock)
-        settings = broker.config.zookeeper
+        settings = CoordinationSettings(broker.config)
         reporter = QuorumReporter(metrics: broker.metrics)
         member = try QuorumMember.start(
             broker, directory, monitor: HealthExchange.self, seed: chance.next(), turn: turn)
-        znodes = ZnodeServer(member, broker: broker, turn: turn)
+        znodes = ZnodeServer(member, broker: broker, security: security, turn: turn)
         mailboxes.open(RoutedRequest.self, receive: features.handlers(for: member, turn: turn).execute)
         mailboxes.open(QuorumRequest.self) { [member] in member.handle($0) }
         mailboxes.open(ZnodeAccess.self) { [member, turn] in $0.run(on: member, turn: turn) }
@@ -53,7 +54,7 @@ package final class QuorumLoop {
     package func open(listener: String, peer: String, now: Moment) -> BrokerConnection {
         turn.begin(at: now)
         let connection = makeConnection(listener: listener, peer: peer)
-        if listener == ZooKeeperSettings.listenerName {
+        if listener == ZnodeProperties.listenerName {
             znodes.open(connection)
         } else {
             member.open(connection)
@@ -86,7 +87,7 @@ package final class QuorumLoop {
     }
 
     private func isOfZooKeeper(_ connection: BrokerConnection) -> Bool {
-        connection.listener == ZooKeeperSettings.listenerName
+        connection.listener == ZnodeProperties.listenerName
     }
 
     /// - Returns: how many bytes were consumed: whole frames.

@@ -36,12 +36,16 @@ struct ListenerLimits: Sendable {
 
     /// - Parameter property: returns the value in force under exactly that name, dynamic or from the file.
     func apply(_ property: (String) -> String?, quotas: ClientQuotas, to rates: ConnectionRates) {
-        func number(_ name: String) -> Int? { property(name).flatMap { Int(ConfigDefinition.trimmed($0)) } }
-        func value(_ setting: Setting<Int>) -> Int { setting.value(from: property(setting.name)) }
-        func rate(_ name: String) -> Double? { number(name).flatMap { $0 < Int32.max ? Double($0) : nil } }
+        func value<Value>(_ setting: Setting<Value>, prefix: String = "") -> Value {
+            setting.value(from: property(prefix + setting.name))
+        }
+        func rate(prefix: String = "") -> Double? {
+            let rate = value(NetworkProperties.maxConnectionCreationRate, prefix: prefix)
+            return rate < Int32.max ? Double(rate) : nil
+        }
 
         var overrides: [String: Int] = [:]
-        for item in ConfigDefinition.list(property("max.connections.per.ip.overrides") ?? "") {
+        for item in ConfigDefinition.list(value(NetworkProperties.maxConnectionsPerIPOverrides)) {
             guard let colon = item.lastIndex(of: ":") else { continue }
             overrides[canonicalAddress(item[..<colon].filter { $0 != "[" && $0 != "]" })] = Int(
                 item[item.index(after: colon)...])
@@ -52,7 +56,7 @@ struct ListenerLimits: Sendable {
             overrides: overrides)
 
         var limits = ConnectionRates.Limits()
-        limits.broker = rate("max.connection.creation.rate")
+        limits.broker = rate()
         limits.protectedListeners = protected
         limits.quotas = quotas
         let windowSeconds = value(NodeProperties.quotaWindowSizeSeconds)
@@ -60,8 +64,8 @@ struct ListenerLimits: Sendable {
         limits.delayMaxMs = Int64(windowSeconds) * 1000
         for (name, listener) in listeners {
             let prefix = TLSListenerSettings.prefix(of: name)
-            listener.update(totalMax: number(prefix + "max.connections") ?? .max)
-            limits.listeners[name] = rate(prefix + "max.connection.creation.rate")
+            listener.update(totalMax: value(NetworkProperties.maxConnections, prefix: prefix))
+            limits.listeners[name] = rate(prefix: prefix)
         }
         rates.update(limits)
     }

@@ -27,7 +27,7 @@ extension BrokerSettings {
             settings.warnings.append(
                 LogLine(
                     .warning,
-                    "The metadata log stays in the first log directory; see docs/operations.md to move it to metadata.log.dir.",
+                    "The metadata log stays in the first log directory; see docs/operate/cluster.md to move it to metadata.log.dir.",
                     [("log.dir", first), ("metadata.log.dir", path)]))
         } else if let index = logDirs.firstIndex(where: { Self.isSameDirectory(path, $0) }) {
             settings.logDirs.insert(settings.logDirs.remove(at: index), at: 0)

@@ -80,7 +80,7 @@ package final class Node: Sendable {
 
         let features: Features
         do throws(SettingsProblems) {
-            features = try Self.start(reactor, config, disks, journals, threads: settings.recoveryThreads)
+            features = try Self.start(reactor, config, disks, journals, settings)
         } catch {
             open.close()
             Self.release(all)
@@ -227,13 +227,15 @@ package final class Node: Sendable {
     // MARK: - The parts
 
     private static func start(
-        _ reactor: Reactor, _ config: BrokerConfig, _ disks: [any Disk], _ journals: [any Disk], threads: Int
+        _ reactor: Reactor, _ config: BrokerConfig, _ disks: [any Disk], _ journals: [any Disk], _ settings: BrokerSettings
     ) throws(SettingsProblems) -> Features {
         var generator = SystemRandomNumberGenerator()
         let seed = generator.next()
         do throws(StartError) {
-            let start = try BrokerStart(config: config, disks: disks, journals: journals, random: &generator, seed: seed)
-            try reactor.startMetadataLoops(start, recoveryThreads: threads)
+            let start = try BrokerStart(
+                config: config, disks: disks, journals: journals, random: &generator, seed: seed,
+                zookeeperSecurity: settings.zookeeperSecurity)
+            try reactor.startMetadataLoops(start, recoveryThreads: settings.recoveryThreads)
             return start.features
         } catch {
             throw SettingsProblems(place: "log.dirs", message: error.description)

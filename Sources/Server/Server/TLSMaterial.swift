@@ -1,8 +1,10 @@
 import BrokerRuntime
+import Configuration
 import Glibc
 import Host
 import Logging
 import Platform
+import SecurityConfiguration
 import TLS
 import Vocabulary
 
@@ -62,11 +64,11 @@ struct TLSMaterial: Sendable {
 
     /// - Parameter property: returns the value in force under exactly that name, dynamic or from the file.
     mutating func configure(_ property: (String) -> String?) {
-        func isOn(_ name: String) -> Bool {
-            (property(definition.prefix + name) ?? property(name))?.lowercased().filter(\.isLetter) == "true"
+        func isOn(_ setting: Setting<Bool>) -> Bool {
+            setting.value(from: property(definition.prefix + setting.name) ?? property(setting.name))
         }
-        configured.allowsSubjectChange = isOn("ssl.allow.dn.changes")
-        configured.allowsHostChange = isOn("ssl.allow.san.changes")
+        configured.allowsSubjectChange = isOn(SecurityProperties.allowDNChanges)
+        configured.allowsHostChange = isOn(SecurityProperties.allowSANChanges)
         configured.settings = Result { () throws(TLSError) in try definition.read(property) }
     }
 

@@ -130,6 +130,7 @@ package final class WebConsole: Sendable {
         case "logIn": .json(try logIn(call), status: 201)
         case "logOut": logOut(call)
         case "getCluster": .json(try ClusterReport(call).json)
+        case "canStop": .json(try StopEndpoint(call: call).json())
         case "getTraffic": .json(try TrafficEndpoints(call: call).history())
         case "listClients": .json(try ConnectedClients(call: call).json())
         case "listTopicClients": .json(try TrafficEndpoints(call: call).clients())

@@ -63,7 +63,7 @@ struct PartitionChecker {
         }
         for (node, partition) in replicas { look(at: partition, on: node, world) }
         for (node, partition) in replicas where isInSync(partition, on: node) {
-            let end = partition.place?.durable ?? partition.logEnd
+            let end = partition.position()?.durable ?? partition.logEnd
             guard let committed = highest[partition.key], end < committed else { continue }
             // The replicas of a restored partition begin empty.
             if committed <= newest?.remote[partition.key].map({ max($0.restoredEnd, $0.manifest == nil && end == 0 ? $0.start : 0) }) ?? 0 { continue }

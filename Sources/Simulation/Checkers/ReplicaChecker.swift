@@ -112,15 +112,7 @@ struct ReplicaChecker {
     }
 
     /// Of the first end at or behind this one.
-    private func place(of end: Offset) -> Int {
-        var low = 0
-        var high = committedEnds.count
-        while low < high {
-            let middle = (low + high) / 2
-            if committedEnds[middle] < end { low = middle + 1 } else { high = middle }
-        }
-        return low
-    }
+    private func place(of end: Offset) -> Int { committedEnds.partitionPoint { $0 >= end } }
 
     private mutating func metadataHash(of node: SimulatedNode, _ probe: any ReplicaProbe) -> Int {
         if let known = hashes[node.number], known.life == node.life, known.offset == probe.metadataOffset {

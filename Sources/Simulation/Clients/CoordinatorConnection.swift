@@ -43,8 +43,7 @@ final class CoordinatorConnection {
 
     private func find(_ key: String, _ client: KafkaClient) {
         guard client.isConnected(to: client.home) else { return }
-        var request = FindCoordinatorRequest()
-        (request.keyType, request.coordinatorKeys) = (kind.rawValue, [key])
+        let request = FindCoordinatorRequest(keyType: kind.rawValue, coordinatorKeys: [key])
         client.ask(request, version: 4, at: client.home, patienceMs: Self.timeoutMs) { [self] response in
             guard let found = response.coordinators.first, found.errorCode == 0 else { return }
             coordinator = .broker(Int(found.nodeId))

@@ -168,10 +168,8 @@ final class ModelProducer: ClientDriver {
     // MARK: - The coordinator
 
     private func initialize(_ client: KafkaClient) {
-        var request = InitProducerIdRequest()
-        (request.transactionalId, request.transactionTimeoutMs) = (
-            transactionalID, Int32(world.random(2000...6000))
-        )
+        let request = InitProducerIdRequest(
+            transactionalId: transactionalID, transactionTimeoutMs: Int32(world.random(2000...6000)))
         coordinator.ask(request, version: 4, client) { [self] response in
             if succeeded(response.errorCode) { identity = (response.producerId, response.producerEpoch) }
         }
@@ -179,10 +177,10 @@ final class ModelProducer: ClientDriver {
 
     private func addPartition(_ target: RecordLedger, _ client: KafkaClient) {
         guard let identity, let transactionalID else { return }
-        var topic = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic()
-        (topic.name, topic.partitions) = (target.topicName, [target.partition])
-        var request = AddPartitionsToTxnRequest()
-        (request.v3AndBelowTransactionalId, request.v3AndBelowTopics) = (transactionalID, [topic])
+        let topic = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic(
+            name: target.topicName, partitions: [target.partition])
+        var request = AddPartitionsToTxnRequest(
+            v3AndBelowTransactionalId: transactionalID, v3AndBelowTopics: [topic])
         (request.v3AndBelowProducerId, request.v3AndBelowProducerEpoch) = identity
         coordinator.ask(request, version: 3, client) { [self] response in
             guard let result = response.resultsByTopicV3AndBelow.first?.resultsByPartition.first else {
@@ -194,8 +192,7 @@ final class ModelProducer: ClientDriver {
 
     private func end(_ ending: Transaction, _ client: KafkaClient) {
         guard let identity, let transactionalID else { return }
-        var request = EndTxnRequest()
-        (request.transactionalId, request.committed) = (transactionalID, ending.commits)
+        var request = EndTxnRequest(transactionalId: transactionalID, committed: ending.commits)
         (request.producerId, request.producerEpoch) = identity
         if ending.commits { ending.outcome.requestCommit() }
         let place = client.place

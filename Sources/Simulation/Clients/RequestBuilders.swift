@@ -9,13 +9,9 @@ extension ProduceRequest {
         transactionalID: String? = nil, timeoutMs: Int32
     ) {
         self.init()
-        var topic = TopicProduceData()
-        (topic.name, topic.topicId) = (name, id)
-        topic.partitionData = batches.map { batch in
-            var data = PartitionProduceData()
-            (data.index, data.records) = (batch.partition, batch.bytes)
-            return data
-        }
+        let topic = TopicProduceData(
+            name: name, topicId: id,
+            partitionData: batches.map { PartitionProduceData(index: $0.partition, records: $0.bytes) })
         (acks, self.timeoutMs, transactionalId, topicData) = (-1, timeoutMs, transactionalID, [topic])
     }
 }
@@ -24,10 +20,9 @@ extension FetchRequest {
     /// For one partition. It returns as soon as there is a record.
     init(_ id: TopicIDPartition, from offset: Int64, maxBytes: Int32, maxWaitMs: Int32) {
         self.init()
-        var (topic, partition) = (FetchTopic(), FetchPartition())
-        (partition.partition, partition.fetchOffset) = (id.partition, offset)
-        partition.partitionMaxBytes = maxBytes
-        (topic.topicId, topic.partitions) = (id.topic, [partition])
+        let partition = FetchPartition(
+            partition: id.partition, fetchOffset: offset, partitionMaxBytes: maxBytes)
+        let topic = FetchTopic(topicId: id.topic, partitions: [partition])
         (topics, minBytes, self.maxWaitMs) = ([topic], 1, maxWaitMs)
     }
 }
@@ -36,9 +31,7 @@ extension OffsetFetchRequest {
     /// - Parameter topic: nil for all of the group's offsets.
     init(group id: String, topic: String? = nil, partitions: [Int32] = []) {
         self.init()
-        var (group, wanted) = (OffsetFetchRequestGroup(), OffsetFetchRequestTopics())
-        (wanted.name, wanted.partitionIndexes) = (topic ?? "", partitions)
-        (group.groupId, group.topics) = (id, topic == nil ? nil : [wanted])
-        groups = [group]
+        let wanted = OffsetFetchRequestTopics(name: topic ?? "", partitionIndexes: partitions)
+        groups = [OffsetFetchRequestGroup(groupId: id, topics: topic == nil ? nil : [wanted])]
     }
 }

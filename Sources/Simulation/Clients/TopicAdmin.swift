@@ -66,15 +66,11 @@ struct TopicAdmin {
     }
 
     func moveLog(of name: String, partition: Int32 = 0, _ client: KafkaClient, at server: HostID) {
-        var topic = AlterReplicaLogDirsRequest.AlterReplicaLogDirTopic()
-        (topic.name, topic.partitions) = (name, [partition])
-        var directory = AlterReplicaLogDirsRequest.AlterReplicaLogDir()
+        let topic = AlterReplicaLogDirsRequest.AlterReplicaLogDirTopic(name: name, partitions: [partition])
         let disk = cluster.node(server.number).disks.randomElement(using: &world.workload)!
-        (directory.path, directory.topics) = (disk.name, [topic])
+        let directory = AlterReplicaLogDirsRequest.AlterReplicaLogDir(path: disk.name, topics: [topic])
         world.note(.world, "moving", text: "\(name)-\(partition) to \(directory.path)")
-        var request = AlterReplicaLogDirsRequest()
-        request.dirs = [directory]
-        send(request, version: 2, client, to: server)
+        send(AlterReplicaLogDirsRequest(dirs: [directory]), version: 2, client, to: server)
     }
 
     /// Of this partition and those before it.
@@ -95,12 +91,9 @@ struct TopicAdmin {
         else {
             return false
         }
-        var partition = DeleteRecordsRequest.DeleteRecordsPartition()
-        (partition.partitionIndex, partition.offset) = (index, offset)
-        var topic = DeleteRecordsRequest.DeleteRecordsTopic()
-        (topic.name, topic.partitions) = (name, [partition])
-        var request = DeleteRecordsRequest()
-        (request.topics, request.timeoutMs) = ([topic], 1000)
+        let partition = DeleteRecordsRequest.DeleteRecordsPartition(partitionIndex: index, offset: offset)
+        let topic = DeleteRecordsRequest.DeleteRecordsTopic(name: name, partitions: [partition])
+        let request = DeleteRecordsRequest(topics: [topic], timeoutMs: 1000)
         world.note(.world, "deleting records", text: "of \(name)-\(index) before \(offset) at \(leader)")
         client.ask(request, version: 2, at: leader, patienceMs: Self.timeoutMs) { [world] response in
             guard let result = response.topics.first?.partitions.first, result.errorCode == 0 else { return }

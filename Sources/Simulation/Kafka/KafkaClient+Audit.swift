@@ -1,3 +1,4 @@
+import Admin
 import Messages
 import Metadata
 import Vocabulary
@@ -78,11 +79,7 @@ extension KafkaClient {
     private func readConfigs(at server: HostID) {
         var request = DescribeConfigsRequest()
         request.resources = options.names.map { name in
-            var resource = DescribeConfigsRequest.DescribeConfigsResource()
-            resource.resourceType = 2  // A topic.
-            resource.resourceName = name
-            resource.configurationKeys = [Self.retention]
-            return resource
+            .init(resourceType: AdminRequests.topicResource, resourceName: name, configurationKeys: [Self.retention])
         }
         let asked = world.now
         ask(request, version: 4, at: server) { reply in

@@ -13,9 +13,9 @@ extension KafkaClient {
     func takePart(_ coordinator: HostID) {
         if worker!.epoch == 0 { return join(coordinator) }
         let (member, asked) = (worker!.member, world.now)
-        var request = HeartbeatRequest()
-        (request.groupId, request.generationId, request.memberId, request.groupInstanceId) =
-            (Self.group, worker!.epoch, worker!.id, worker!.instance)
+        let request = HeartbeatRequest(
+            groupId: Self.group, generationId: worker!.epoch, memberId: worker!.id,
+            groupInstanceId: worker!.instance)
         worker!.nextHeartbeat = world.now.adding(milliseconds: 500)
         ask(request, version: 4, at: coordinator) { answer in
             guard self.worker!.member == member else { return }
@@ -27,14 +27,13 @@ extension KafkaClient {
     private func join(_ coordinator: HostID) {
         letGo()
         let member = worker!.member
-        var subscription = ConsumerProtocolSubscription()
-        subscription.topics = [Self.work]
-        var wish = JoinGroupRequest.JoinGroupRequestProtocol()
-        (wish.name, wish.metadata) = ("range", [0, 0] + subscription.encoded(version: 0))
-        var request = JoinGroupRequest()
-        (request.groupId, request.memberId, request.groupInstanceId) = (Self.group, worker!.id, worker!.instance)
-        (request.sessionTimeoutMs, request.rebalanceTimeoutMs) = (Int32(GroupLedger.sessionMs), Self.rebalanceMs)
-        (request.protocolType, request.protocols) = (Self.protocolType, [wish])
+        let subscription = ConsumerProtocolSubscription(topics: [Self.work])
+        let wish = JoinGroupRequest.JoinGroupRequestProtocol(
+            name: "range", metadata: [0, 0] + subscription.encoded(version: 0))
+        let request = JoinGroupRequest(
+            groupId: Self.group, sessionTimeoutMs: Int32(GroupLedger.sessionMs),
+            rebalanceTimeoutMs: Self.rebalanceMs, memberId: worker!.id, groupInstanceId: worker!.instance,
+            protocolType: Self.protocolType, protocols: [wish])
         ask(request, version: 9, at: coordinator, patienceMs: Self.patienceMs) { answer in
             guard self.worker!.member == member else { return }
             switch ErrorCode(rawValue: answer.errorCode) {
@@ -49,10 +48,10 @@ extension KafkaClient {
     private func synchronize(_ joined: JoinGroupResponse, _ coordinator: HostID) {
         let (member, asked) = (worker!.member, world.now)
         worker!.id = joined.memberId
-        var request = SyncGroupRequest()
-        (request.groupId, request.generationId, request.memberId, request.groupInstanceId) =
-            (Self.group, joined.generationId, joined.memberId, worker!.instance)
-        (request.protocolType, request.protocolName) = (joined.protocolType, joined.protocolName)
+        var request = SyncGroupRequest(
+            groupId: Self.group, generationId: joined.generationId, memberId: joined.memberId,
+            groupInstanceId: worker!.instance, protocolType: joined.protocolType,
+            protocolName: joined.protocolName)
         if joined.leader == joined.memberId, !joined.skipAssignment { request.assignments = Self.share(among: joined.members) }
         ask(request, version: 5, at: coordinator, patienceMs: Self.patienceMs) { answer in
             guard self.worker!.member == member else { return }
@@ -73,9 +72,8 @@ extension KafkaClient {
     private static func share(among members: [JoinGroupResponse.JoinGroupResponseMember]) -> [SyncGroupRequest.SyncGroupRequestAssignment] {
         let ids = members.map(\.memberId).sorted()
         return ids.enumerated().map { index, id in
-            var one = SyncGroupRequest.SyncGroupRequestAssignment()
-            (one.memberId, one.assignment) = (id, (0..<UInt8(partitions)).filter { Int($0) % ids.count == index })
-            return one
+            SyncGroupRequest.SyncGroupRequestAssignment(
+                memberId: id, assignment: (0..<UInt8(partitions)).filter { Int($0) % ids.count == index })
         }
     }
 
@@ -103,10 +101,8 @@ extension KafkaClient {
         beginLife()
         worker!.coordinator = coordinator
         if isStatic { return }
-        var member = LeaveGroupRequest.MemberIdentity()
-        member.memberId = id
-        var request = LeaveGroupRequest()
-        (request.groupId, request.members) = (Self.group, [member])
+        let member = LeaveGroupRequest.MemberIdentity(memberId: id)
+        let request = LeaveGroupRequest(groupId: Self.group, members: [member])
         ask(request, version: 5, at: coordinator) { _ in }
     }
 }

@@ -84,9 +84,7 @@ extension KafkaClient {
 
     private func askForProducerID() {
         guard isConnected(to: home) else { return }
-        var request = InitProducerIdRequest()
-        request.transactionalId = nil
-        request.transactionTimeoutMs = .max
+        let request = InitProducerIdRequest(transactionalId: nil, transactionTimeoutMs: .max)
         ask(request, version: 4, at: home) { reply in
             guard reply.errorCode == 0 else { return }
             self.workload.hold(

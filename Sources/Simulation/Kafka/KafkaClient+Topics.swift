@@ -59,8 +59,7 @@ extension KafkaClient {
 
     private func deleteTopic() {
         let name = anyName()
-        var request = DeleteTopicsRequest()
-        request.timeoutMs = 5000
+        var request = DeleteTopicsRequest(timeoutMs: 5000)
         var state = DeleteTopicsRequest.DeleteTopicState()
         if options.usesIDs {
             guard let topic = workload.topics[name] else { return askMetadata(at: home) }
@@ -90,14 +89,13 @@ extension KafkaClient {
         guard let (name, topic) = workload.topics.sorted(by: { $0.key < $1.key }).randomElement(using: &world.workload),
             !topic.leaders.isEmpty
         else { return askMetadata(at: home) }
-        var change = AlterReplicaLogDirsRequest.AlterReplicaLogDirTopic()
-        change.name = name
-        change.partitions = [Int32.random(in: 0..<Int32(topic.leaders.count), using: &world.workload)]
-        var directory = AlterReplicaLogDirsRequest.AlterReplicaLogDir()
-        directory.path = "/broker\(home.number)/disk\(Int.random(in: 0...2, using: &world.workload))"
-        directory.topics = [change]
-        var request = AlterReplicaLogDirsRequest()
-        request.dirs = [directory]
+        let change = AlterReplicaLogDirsRequest.AlterReplicaLogDirTopic(
+            name: name,
+            partitions: [Int32.random(in: 0..<Int32(topic.leaders.count), using: &world.workload)])
+        let directory = AlterReplicaLogDirsRequest.AlterReplicaLogDir(
+            path: "/broker\(home.number)/disk\(Int.random(in: 0...2, using: &world.workload))",
+            topics: [change])
+        let request = AlterReplicaLogDirsRequest(dirs: [directory])
         world.note(place, "moves", text: "\(name)-\(change.partitions[0]) to \(directory.path)")
         ask(request, version: 2, at: home) { _ in }
     }
@@ -162,9 +160,7 @@ extension KafkaClient {
 
     /// - Parameter isFinal: the broker is up to date, so what it shows is what all have agreed on.
     func askMetadata(at server: HostID, isFinal: Bool = false, _ then: (() -> Void)? = nil) {
-        var request = MetadataRequest()
-        request.topics = nil
-        request.allowAutoTopicCreation = false
+        let request = MetadataRequest(topics: nil, allowAutoTopicCreation: false)
         let asked = world.now
         ask(request, version: 12, at: server) { reply in
             let topics = reply.topics.compactMap { topic in

@@ -76,8 +76,7 @@ extension KafkaClient {
 
     private func findTransactionCoordinator(type: Int8, _ key: String, _ set: @escaping (inout TransactorState, HostID) -> Void) {
         guard isConnected(to: home) else { return }
-        var request = FindCoordinatorRequest()
-        (request.keyType, request.coordinatorKeys) = (type, [key])
+        let request = FindCoordinatorRequest(keyType: type, coordinatorKeys: [key])
         ask(request, version: 4, at: home) { reply in
             guard let found = reply.coordinators.first, found.errorCode == 0 else { return }
             set(&self.transactor!, self.way(to: .broker(Int(found.nodeId))))
@@ -85,8 +84,7 @@ extension KafkaClient {
     }
 
     private func takeOver(_ coordinator: HostID) {
-        var request = InitProducerIdRequest()
-        (request.transactionalId, request.transactionTimeoutMs) = (transactionalID, 3000)
+        let request = InitProducerIdRequest(transactionalId: transactionalID, transactionTimeoutMs: 3000)
         ask(request, version: 5, at: coordinator) { answer in
             guard answer.errorCode == 0 else { return self.refusedInTransaction(answer.errorCode) }
             self.world.note(self.place, "owns input", text: "\(self.transactor!.line) as \(answer.producerId):\(answer.producerEpoch)")
@@ -164,12 +162,11 @@ extension KafkaClient {
 
     private func commitNumber(_ coordinator: HostID) {
         guard isConnected(to: coordinator) else { return forget(coordinator) }
-        var part = TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition()
-        (part.partitionIndex, part.committedOffset) = (transactor!.line, transactor!.number! + 1)
-        var topic = TxnOffsetCommitRequest.TxnOffsetCommitRequestTopic()
-        (topic.name, topic.partitions) = (Self.ledger, [part])
-        var request = TxnOffsetCommitRequest()
-        (request.transactionalId, request.groupId, request.topics) = (transactionalID, Self.lines, [topic])
+        let part = TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition(
+            partitionIndex: transactor!.line, committedOffset: transactor!.number! + 1)
+        let topic = TxnOffsetCommitRequest.TxnOffsetCommitRequestTopic(name: Self.ledger, partitions: [part])
+        var request = TxnOffsetCommitRequest(
+            transactionalId: transactionalID, groupId: Self.lines, topics: [topic])
         (request.producerId, request.producerEpoch) = transactor!.producer!
         ask(request, version: 5, at: coordinator) { reply in
             let error = reply.topics.first?.partitions.first?.errorCode ?? 0
@@ -179,8 +176,7 @@ extension KafkaClient {
     }
 
     private func end(_ isCommit: Bool, _ coordinator: HostID) {
-        var request = EndTxnRequest()
-        (request.transactionalId, request.committed) = (transactionalID, isCommit)
+        var request = EndTxnRequest(transactionalId: transactionalID, committed: isCommit)
         (request.producerId, request.producerEpoch) = transactor!.producer!
         let attempt = transactor!.attempt
         if isCommit { attempt.requestCommit() }

@@ -67,8 +67,7 @@ extension KafkaClient {
 
     private func findCoordinator() {
         guard isConnected(to: home) else { return }
-        var request = FindCoordinatorRequest()
-        request.coordinatorKeys = [Self.group]
+        let request = FindCoordinatorRequest(coordinatorKeys: [Self.group])
         ask(request, version: 4, at: home) { reply in
             guard let found = reply.coordinators.first, found.errorCode == 0 else {
                 return self.world.note(self.place, "finds no coordinator", text: "\(reply.coordinators.first?.errorCode ?? -1)")
@@ -87,9 +86,8 @@ extension KafkaClient {
 
     private func heartbeat(_ coordinator: HostID) {
         let (member, asked) = (worker!.member, world.now)
-        var request = ConsumerGroupHeartbeatRequest()
-        (request.groupId, request.memberId, request.memberEpoch) = (Self.group, member, worker!.epoch)
-        request.instanceId = worker!.instance
+        var request = ConsumerGroupHeartbeatRequest(
+            groupId: Self.group, memberId: member, memberEpoch: worker!.epoch, instanceId: worker!.instance)
         if worker!.epoch == 0 {
             (request.rebalanceTimeoutMs, request.subscribedTopicNames, request.topicPartitions) = (60_000, [Self.work], [])
             worker!.positions = [:]
@@ -128,8 +126,8 @@ extension KafkaClient {
 
     private func owned() -> [ConsumerGroupHeartbeatRequest.TopicPartitions] {
         guard !worker!.positions.isEmpty, let topic = workload.topics[Self.work] else { return [] }
-        var one = ConsumerGroupHeartbeatRequest.TopicPartitions()
-        (one.topicId, one.partitions) = (topic.id, worker!.positions.keys.sorted())
+        let one = ConsumerGroupHeartbeatRequest.TopicPartitions(
+            topicId: topic.id, partitions: worker!.positions.keys.sorted())
         return [one]
     }
 

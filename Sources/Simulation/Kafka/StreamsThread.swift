@@ -8,14 +8,11 @@ struct StreamsThread {
         -> StreamsGroupHeartbeatRequest
     {
         func lists(_ partitions: [Int32]) -> [StreamsGroupHeartbeatRequest.TaskIds] {
-            var list = StreamsGroupHeartbeatRequest.TaskIds()
-            (list.subtopologyId, list.partitions) = ("0", partitions)
+            let list = StreamsGroupHeartbeatRequest.TaskIds(subtopologyId: "0", partitions: partitions)
             return partitions.isEmpty || heartbeat.memberEpoch == 0 ? [] : [list]
         }
-        var request = StreamsGroupHeartbeatRequest()
-        (request.groupId, request.memberId, request.memberEpoch) = (
-            heartbeat.groupId, heartbeat.memberId, heartbeat.memberEpoch
-        )
+        var request = StreamsGroupHeartbeatRequest(
+            groupId: heartbeat.groupId, memberId: heartbeat.memberId, memberEpoch: heartbeat.memberEpoch)
         if heartbeat.topicPartitions != nil {
             (request.activeTasks, request.standbyTasks, request.warmupTasks) = (
                 lists(active), lists(standby), []
@@ -24,11 +21,9 @@ struct StreamsThread {
         guard heartbeat.memberEpoch == 0 else { return request }
         var changelog = StreamsGroupHeartbeatRequest.TopicInfo()
         (changelog.name, changelog.replicationFactor) = ("work-changelog", Int16(replicas))
-        var subtopology = StreamsGroupHeartbeatRequest.Subtopology()
-        subtopology.subtopologyId = "0"
-        (subtopology.sourceTopics, subtopology.stateChangelogTopics) = ([KafkaClient.work], [changelog])
-        var topology = StreamsGroupHeartbeatRequest.Topology()
-        topology.subtopologies = [subtopology]
+        let subtopology = StreamsGroupHeartbeatRequest.Subtopology(
+            subtopologyId: "0", sourceTopics: [KafkaClient.work], stateChangelogTopics: [changelog])
+        let topology = StreamsGroupHeartbeatRequest.Topology(subtopologies: [subtopology])
         (request.topology, request.processId) = (topology, "process-\(process)")
         request.rebalanceTimeoutMs = heartbeat.rebalanceTimeoutMs
         return request
@@ -36,15 +31,12 @@ struct StreamsThread {
 
     /// Takes the standby tasks, and returns the active ones as partitions.
     mutating func receive(_ response: StreamsGroupHeartbeatResponse) -> ConsumerGroupHeartbeatResponse {
-        var result = ConsumerGroupHeartbeatResponse()
-        (result.errorCode, result.memberEpoch) = (response.errorCode, response.memberEpoch)
+        var result = ConsumerGroupHeartbeatResponse(
+            errorCode: response.errorCode, memberEpoch: response.memberEpoch)
         guard let active = response.activeTasks else { return result }
         standby = (response.standbyTasks ?? []).flatMap(\.partitions)
-        var topic = ConsumerGroupHeartbeatResponse.TopicPartitions()
-        topic.partitions = active.flatMap(\.partitions)
-        var assignment = ConsumerGroupHeartbeatResponse.Assignment()
-        assignment.topicPartitions = [topic]
-        result.assignment = assignment
+        let topic = ConsumerGroupHeartbeatResponse.TopicPartitions(partitions: active.flatMap(\.partitions))
+        result.assignment = ConsumerGroupHeartbeatResponse.Assignment(topicPartitions: [topic])
         return result
     }
 }

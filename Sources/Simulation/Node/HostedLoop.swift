@@ -1,3 +1,4 @@
+import BrokerCore
 import BrokerRuntime
 import Partitions
 import Ports
@@ -18,6 +19,9 @@ final class HostedLoop {
     /// It has had its last call.
     var isOver = false
     private var idleTurns = 0
+    private let dataLoop: DataLoop?
+    private var nextLoadReport = Instant(nanoseconds: 0)
+    private var loadPercent = 0
     /// Mail that the loop had not posted yet when its thread was preempted, and when the thread runs again.
     private var unposted: [Mail] = []
     private var resumesAt = Instant(nanoseconds: 0)
@@ -37,11 +41,13 @@ final class HostedLoop {
         case dialed(SocketID)
         case dialFailed(SocketID, String)
         case closed(SocketID)
+        case moved(HostedConnection, RequestOrigin)
     }
 
     init(_ id: LoopID, _ logic: any SimulatedLoop, node: SimulatedNode) {
         self.id = id
         self.logic = logic
+        dataLoop = logic as? DataLoop
         self.node = node
     }
 
@@ -72,7 +78,13 @@ final class HostedLoop {
             settleConnections()
         }
         settle()
-        let wake = logic.advance(to: node.moment)
+        reportLoad()
+        var wake = logic.advance(to: node.moment)
+        // Requests that are read while responses leave may set timers.
+        if dataLoop?.hasDirty == true {
+            settle()
+            wake = logic.advance(to: node.moment)
+        }
         settle()
         if case let count = blockingSyncs, count > 0 {
             resumesAt = Instant(nanoseconds: world.now.nanoseconds + Int64(count) * node.syncLatency.upperBound * 1000)
@@ -84,6 +96,14 @@ final class HostedLoop {
         if !unposted.isEmpty { return resumesAt }
         let isLeftOver = !mailbox.isEmpty || !readable.isEmpty
         return isLeftOver ? world.now : wake
+    }
+
+    /// Virtual time has no CPU load, so a loop is busy by chance, and then sends clients and replicas to another.
+    private func reportLoad() {
+        guard let dataLoop, world.now >= nextLoadReport else { return }
+        nextLoadReport = world.now.adding(milliseconds: LoopLoads.intervalMs)
+        if world.nodes.once(in: loadPercent == 0 ? 16 : 3) { loadPercent = 90 - loadPercent }
+        dataLoop.reportLoad(percent: loadPercent, now: node.moment)
     }
 
     /// Nothing leaves the loop before they have ended.
@@ -125,8 +145,14 @@ final class HostedLoop {
         case .dialFailed(let id, let why):
             guard let token = dials.removeValue(forKey: id) else { return }
             logic.dialFailed(token, DialFailure(why, isRefused: why == SimulatedNetwork.refusal), now: node.moment)
+        case .moved(let old, let origin):
+            guard let dataLoop else { invariantFailed("only data loops take connections") }
+            adopt(dataLoop.adopt(origin, peer: old.broker.peer, now: node.moment), old.socket)
+            guard let connection = connections[old.socket] else { break }
+            (connection.kept, connection.kafkaClient, connection.broker.usage) = (old.kept, old.kafkaClient, old.broker.usage)
+            sendAndResume(connection)
         case .closed(let id):
-            guard let connection = connections[id] else { break }
+            guard let connection = connections[id] else { return node.passOn(arrival, of: id, from: self) }
             // The end of the stream comes after the bytes that the peer sent before it closed.
             while connection.broker.wantsRead, network.hasUnread(id) { read(connection) }
             drop(connection)
@@ -168,6 +194,12 @@ final class HostedLoop {
 
     private func sendAndResume(_ connection: HostedConnection) {
         send(connection)
+        if case let broker = connection.broker, let target = broker.targetLoop, let dataLoop, node.state == .running, broker.hostIndex >= 0,
+            broker.wantsRead, broker.output.isEmpty, !broker.hasRepliesOutstanding, !broker.hasRequestElsewhere
+        {
+            (broker.hostIndex, connections[connection.socket]) = (-1, nil)
+            return node.move(connection, dataLoop.release(broker), to: target)
+        }
         while connection.broker.hostIndex >= 0, connection.broker.wantsRead, !connection.kept.isEmpty {
             let before = connection.kept.count
             process(connection)
@@ -228,7 +260,7 @@ final class HostedLoop {
             settleConnections()
             if blockingSyncs > 0 { return }
             let effects = logic.takeOutbound()
-            if effects.isEmpty { return }
+            if effects.isEmpty, dataLoop?.hasDirty != true { return }
             for effect in effects { run(effect) }
         }
     }

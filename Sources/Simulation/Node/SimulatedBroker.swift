@@ -137,7 +137,7 @@ enum SimulatedBroker {
         if let waitMs = options.restartWaitMs { config.quorum.restartWaitMs = waitMs }
         if options.startsAtInitialVersion { config.quorum.initialMetadataVersion = MetadataVersion.initial.rawValue }
         config.quorum.snapshotBytes = options.snapshotBytes
-        config.zookeeper.containerCheckMs = options.workload.sweepMs
+        config.properties["zookeeper.znode.container.checkIntervalMs"] = String(options.workload.sweepMs)
         if options.isSecured { config.secure(listener: "PLAINTEXT", controllerListener: "CONTROLLER") }
         return config
     }

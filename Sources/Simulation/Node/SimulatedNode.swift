@@ -384,6 +384,16 @@ package final class SimulatedNode {
 
     func own(_ socket: SocketID, by loop: HostedLoop) { owners[socket] = loops.firstIndex { $0 === loop } }
 
+    func move(_ connection: HostedConnection, _ origin: RequestOrigin, to loop: LoopID) {
+        owners[connection.socket] = loops.firstIndex { $0.id == loop }
+        arrival(.moved(connection, origin), connection.socket)
+    }
+
+    /// For an event of a connection that may have moved since.
+    func passOn(_ event: HostedLoop.Arrival, of socket: SocketID, from loop: HostedLoop) {
+        if let index = owners[socket], loops[index] !== loop { arrival(event, socket) }
+    }
+
     func peerAddress(of socket: SocketID) -> String {
         network.sockets[socket]?.peerHost.address ?? "10.0.9.9"
     }

@@ -13,7 +13,8 @@ final class CommandRunner {
     private let backups: BackupCommands
     private let redrives: RedriveCommands
     private var mirror: MirrorCommands?
-    private var cordoned: Set<Int32> = []
+    private let moves: BalanceCommands
+    private let guards: GuardCommands
     private var hasResetBucket: Bool = false
 
     private var world: World { cluster.world }
@@ -23,6 +24,8 @@ final class CommandRunner {
     init(_ simulation: SimulationOptions, cluster: Cluster) {
         (self.simulation, self.cluster) = (simulation, cluster)
         (backups, redrives) = (BackupCommands(cluster: cluster), RedriveCommands(cluster: cluster))
+        moves = BalanceCommands(cluster: cluster)
+        guards = GuardCommands(cluster: cluster)
     }
 
     /// Runs the cluster for at least that long.
@@ -47,9 +50,10 @@ final class CommandRunner {
         if cluster.store?.bucket.isLost == true {
             cluster.require("a lost bucket can be reset") { resetBucket() ? nil : cluster.standing }
         }
-        cluster.require("a broker can be uncordoned") { uncordon() ? nil : cluster.standing }
+        moves.finish()
         backups.finish()
         redrives.finish()
+        guards.finish()
     }
 
     /// Call after the producers have stopped.
@@ -58,8 +62,10 @@ final class CommandRunner {
     /// - Returns: false if the command does not apply.
     private func perform(_ command: OperatorAction) -> Bool {
         switch command {
-        case .drain, .rebalance: return move(isDrain: command == .drain)
+        case .drain, .rebalance: return moves.move(isDrain: command == .drain)
         case .status: checkStatus()
+        case .canStop: return guards.checkStop()
+        case .deleteProtected: return guards.deleteProtectedTopic(replicas: options.replicas)
         case .recreate: return recreate()
         case .restoreTopic: return backups.restoreTopic()
         case .verifyPoint: return backups.verifyPoint()
@@ -87,39 +93,6 @@ final class CommandRunner {
         default: invariantFailed("\(command) is not a command")
         }
         return true
-    }
-
-    // MARK: - Drain and rebalance
-
-    private func move(isDrain: Bool) -> Bool {
-        let broker = cluster.brokerNodes.randomElement(using: &world.workload)!.id
-        let lifeMs = Int64(world.workload.once(in: 3) ? world.random(0...100) : 4000)
-        var hasMoves = false
-        _ = CommandSession.run(in: cluster, diesAt: world.now.adding(milliseconds: lifeMs)) { session in
-            let (survey, operations) = (try ClusterSurvey(session), MoveOperations(session))
-            let plan =
-                isDrain
-                ? survey.plan(draining: broker)
-                : BalancePlan(brokers: survey.candidates(leaving: nil), partitions: survey.partitions)
-            guard plan.stuck.isEmpty, !plan.moves.isEmpty else { return }
-            hasMoves = true
-            if isDrain {
-                cordoned.insert(broker.value)
-                try operations.cordon(broker.value)
-            }
-            try operations.start(plan.moves)
-            while try !operations.ongoing().topics.isEmpty { try session.pause() }
-        }
-        _ = uncordon()
-        return hasMoves
-    }
-
-    private func uncordon() -> Bool {
-        cordoned = Set(
-            cordoned.sorted().filter { id in
-                CommandSession.run(in: cluster) { try MoveOperations($0).cordon(id, false) } == nil
-            })
-        return cordoned.isEmpty
     }
 
     // MARK: - Status
@@ -167,8 +140,8 @@ final class CommandRunner {
         let partitions = logs.filter { $0.exists && !$0.isCertain }
         guard let spec = partitions.first?.spec, let deletedID else { return true }
         // By id, so that a request which arrives late does not delete the new topic.
-        var (deletion, topic) = (DeleteTopicsRequest(), DeleteTopicsRequest.DeleteTopicState())
-        topic.topicId = deletedID
+        var deletion = DeleteTopicsRequest()
+        let topic = DeleteTopicsRequest.DeleteTopicState(topicId: deletedID)
         (deletion.topics, deletion.timeoutMs) = ([topic], 1000)
         let creation = TopicAdmin(cluster: cluster, replicas: options.replicas).creation(
             of: spec.name, partitions: spec.partitions.lowerBound, configs: spec.configs)
@@ -206,8 +179,7 @@ final class CommandRunner {
     }
 
     private func resetBucket() -> Bool {
-        var request = RestoreClusterRequest()
-        request.resetsBucket = true
+        let request = RestoreClusterRequest(force: true, resetsBucket: true)
         _ = CommandSession.run(in: cluster) { try $0.call(request, to: .any) }
         guard cluster.leader?.topology?.image.remote.schedule.marker ?? 0 != lostMarker,
             cluster.leader?.isUp == true, cluster.restoreSchedule.marker != lostMarker

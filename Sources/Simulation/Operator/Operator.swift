@@ -105,10 +105,9 @@ struct Operator {
 
     /// Whether DescribeQuorum lists exactly these brokers, under their present directory ids.
     func areVoters(_ nodes: [SimulatedNode]) -> Bool {
-        var topic = DescribeQuorumRequest.TopicData()
-        (topic.topicName, topic.partitions) = (TopicName.clusterMetadata, [.init()])
-        var request = DescribeQuorumRequest()
-        request.topics = [topic]
+        let topic = DescribeQuorumRequest.TopicData(
+            topicName: TopicName.clusterMetadata, partitions: [.init()])
+        let request = DescribeQuorumRequest(topics: [topic])
         let response = cluster.quorumOperator?.call(request, version: 2, at: pick(nodes).host, in: cluster)
         let voters = response?.topics.first?.partitions.first?.currentVoters ?? []
         return Set(voters.map(\.replicaDirectoryId)) == Set(nodes.compactMap(Volumes.directoryID))
@@ -122,10 +121,9 @@ struct Operator {
         if cluster.newestImage?.metadataVersion == .latest {
             world.fail("only the operator finalizes metadata.version", "it rose without a request")
         }
-        var update = UpdateFeaturesRequest.FeatureUpdateKey()
-        (update.feature, update.maxVersionLevel) = (MetadataVersion.feature, MetadataVersion.latest.rawValue)
-        var request = UpdateFeaturesRequest()
-        request.featureUpdates = [update]
+        let update = UpdateFeaturesRequest.FeatureUpdateKey(
+            feature: MetadataVersion.feature, maxVersionLevel: MetadataVersion.latest.rawValue)
+        let request = UpdateFeaturesRequest(featureUpdates: [update])
         func finalize() -> Bool {
             _ = cluster.quorumOperator?.call(request, version: 1, at: pick(cluster.nodes).host, in: cluster)
             return cluster.newestImage?.metadataVersion == .latest

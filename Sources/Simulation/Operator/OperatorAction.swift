@@ -10,6 +10,8 @@ package enum OperatorAction: String, CaseIterable, Sendable {
     case restoreTopic, verifyPoint, disableTiering
     /// `mirror` and `mirror promote` to a second cluster, and `queue redrive`.
     case mirror, promote, redrive
+    /// `cluster can-stop`, and `topic delete` of a topic with deletion protection.
+    case canStop, deleteProtected
 
     /// `CommandRunner` performs it, in several requests. `TopicOperator` performs the others.
     var isCommand: Bool {

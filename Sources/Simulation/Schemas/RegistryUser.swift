@@ -19,9 +19,7 @@ final class RegistryUser: ClientDriver {
     init(cluster: Cluster, ledger: SchemaLedger) { (self.cluster, self.ledger) = (cluster, ledger) }
 
     static func request(_ method: String, _ path: String..., body: JSON? = nil) -> SchemaRegistryRequest {
-        var request = SchemaRegistryRequest()
-        (request.method, request.path, request.body) = (method, path, Array((body?.description ?? "").utf8))
-        return request
+        SchemaRegistryRequest(method: method, path: path, body: Array((body?.description ?? "").utf8))
     }
 
     func act(as client: KafkaClient) {

@@ -53,30 +53,19 @@ final class ACLAdmin: ClientDriver {
     private static func creation(of acls: [ACLBinding]) -> CreateAclsRequest {
         var request = CreateAclsRequest()
         request.creations = acls.map { acl in
-            var creation = CreateAclsRequest.AclCreation()
-            (creation.resourceType, creation.resourceName) = (
-                acl.resourceType.rawValue, acl.resourceName.text
-            )
-            (creation.resourcePatternType, creation.principal) = (
-                acl.patternType.rawValue, acl.principal.text
-            )
-            (creation.host, creation.operation) = (acl.host, acl.operation.rawValue)
-            creation.permissionType = acl.permission.rawValue
-            return creation
+            .init(
+                resourceType: acl.resourceType.rawValue, resourceName: acl.resourceName.text,
+                resourcePatternType: acl.patternType.rawValue, principal: acl.principal.text, host: acl.host,
+                operation: acl.operation.rawValue, permissionType: acl.permission.rawValue)
         }
         return request
     }
 
     private static func deletion(of acl: ACLBinding) -> DeleteAclsRequest {
-        var filter = DeleteAclsRequest.DeleteAclsFilter()
-        (filter.resourceTypeFilter, filter.resourceNameFilter) = (
-            acl.resourceType.rawValue, acl.resourceName.text
-        )
-        (filter.patternTypeFilter, filter.principalFilter) = (acl.patternType.rawValue, acl.principal.text)
-        (filter.hostFilter, filter.operation) = (acl.host, acl.operation.rawValue)
-        filter.permissionType = acl.permission.rawValue
-        var request = DeleteAclsRequest()
-        request.filters = [filter]
-        return request
+        let filter = DeleteAclsRequest.DeleteAclsFilter(
+            resourceTypeFilter: acl.resourceType.rawValue, resourceNameFilter: acl.resourceName.text,
+            patternTypeFilter: acl.patternType.rawValue, principalFilter: acl.principal.text,
+            hostFilter: acl.host, operation: acl.operation.rawValue, permissionType: acl.permission.rawValue)
+        return DeleteAclsRequest(filters: [filter])
     }
 }

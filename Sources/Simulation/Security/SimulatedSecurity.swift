@@ -56,10 +56,9 @@ struct SimulatedLogin {
 
     /// The first bytes of the connection.
     static func frames(for user: SimulatedUser) -> [UInt8] {
-        var handshake = SaslHandshakeRequest()
-        handshake.mechanism = SASLMechanism.plain.rawValue
-        var authenticate = SaslAuthenticateRequest()
-        authenticate.authBytes = Array("\0\(user.rawValue)\0\(user.password)".utf8)
+        let handshake = SaslHandshakeRequest(mechanism: SASLMechanism.plain.rawValue)
+        let authenticate = SaslAuthenticateRequest(
+            authBytes: Array("\0\(user.rawValue)\0\(user.password)".utf8))
         return KafkaFrame.request(handshake, version: 1, correlationID: -2, clientID: user.rawValue)
             + KafkaFrame.request(authenticate, version: 1, correlationID: -1, clientID: user.rawValue)
     }

@@ -89,30 +89,23 @@ final class OffsetChange {
     private func send(_ moves: [Move], _ client: KafkaClient) -> Bool {
         let isForwarded = client.options.isBalanced
         if operation == .deleteGroup {
-            var request = DeleteGroupsRequest()
-            request.groupsNames = [group]
+            let request = DeleteGroupsRequest(groupsNames: [group])
             return coordinator.ask(request, version: 2, client) { [self] in
                 handle($0.results.map(\.errorCode), isForwarded: isForwarded)
             }
         }
         if operation == .deleteOffsets {
-            var topic = DeleteShareGroupOffsetsRequest.DeleteShareGroupOffsetsRequestTopic()
-            topic.topicName = moves[0].queue.log.topicName
-            var request = DeleteShareGroupOffsetsRequest()
-            (request.groupId, request.topics) = (group, [topic])
+            let topic = DeleteShareGroupOffsetsRequest.DeleteShareGroupOffsetsRequestTopic(
+                topicName: moves[0].queue.log.topicName)
+            let request = DeleteShareGroupOffsetsRequest(groupId: group, topics: [topic])
             return coordinator.ask(request, version: 0, client) { [self] in
                 handle([$0.errorCode] + $0.responses.map(\.errorCode), isForwarded: isForwarded)
             }
         }
-        var topic = AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic()
-        topic.topicName = moves[0].queue.log.topicName
-        topic.partitions = moves.map {
-            var partition = AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestPartition()
-            (partition.partitionIndex, partition.startOffset) = ($0.queue.log.partition, $0.offset)
-            return partition
-        }
-        var request = AlterShareGroupOffsetsRequest()
-        (request.groupId, request.topics) = (group, [topic])
+        let topic = AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic(
+            topicName: moves[0].queue.log.topicName,
+            partitions: moves.map { .init(partitionIndex: $0.queue.log.partition, startOffset: $0.offset) })
+        let request = AlterShareGroupOffsetsRequest(groupId: group, topics: [topic])
         return coordinator.ask(request, version: 0, client) { [self] in
             handle(
                 [$0.errorCode] + $0.responses.flatMap(\.partitions).map(\.errorCode), isForwarded: isForwarded

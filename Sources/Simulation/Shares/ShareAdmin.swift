@@ -94,9 +94,6 @@ final class ShareAdmin: ClientDriver {
 
 extension DescribeShareGroupOffsetsRequest {
     init(allOf name: String) {
-        self.init()
-        var group = DescribeShareGroupOffsetsRequestGroup()
-        (group.groupId, group.topics) = (name, nil)
-        (groups, includeCounts) = ([group], true)
+        self.init(groups: [.init(groupId: name, topics: nil)], includeCounts: true)
     }
 }

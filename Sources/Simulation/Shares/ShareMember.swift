@@ -49,9 +49,7 @@ final class ShareMember {
     func leave(_ client: KafkaClient) { coordinator.ask(heartbeat(epoch: -1), version: 1, client) { _ in } }
 
     private func heartbeat(epoch: Int32) -> ShareGroupHeartbeatRequest {
-        var request = ShareGroupHeartbeatRequest()
-        (request.groupId, request.memberId, request.memberEpoch) = (group, id, epoch)
-        request.subscribedTopicNames = epoch == 0 ? topics : nil
-        return request
+        ShareGroupHeartbeatRequest(
+            groupId: group, memberId: id, memberEpoch: epoch, subscribedTopicNames: epoch == 0 ? topics : nil)
     }
 }

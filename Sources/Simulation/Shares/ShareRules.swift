@@ -38,18 +38,12 @@ package struct ShareRules: Sendable {
 
     static func request(setting groups: [(name: String, rules: ShareRules)]) -> IncrementalAlterConfigsRequest
     {
-        var request = IncrementalAlterConfigsRequest()
-        request.resources = groups.map { name, rules in
-            var resource = IncrementalAlterConfigsRequest.AlterConfigsResource()
-            (resource.resourceType, resource.resourceName) = (ConfigResource.Kind.group.rawValue, name)
-            resource.configs = rules.configs.map { name, value in
-                var config = IncrementalAlterConfigsRequest.AlterableConfig()
-                (config.name, config.value) = (name, value)
-                return config
-            }
-            return resource
-        }
-        return request
+        IncrementalAlterConfigsRequest(
+            resources: groups.map { name, rules in
+                .init(
+                    resourceType: ConfigResource.Kind.group.rawValue, resourceName: name,
+                    configs: rules.configs.map { name, value in .init(name: name, value: value) })
+            })
     }
 
     private var configs: KeyValuePairs<String, String> {

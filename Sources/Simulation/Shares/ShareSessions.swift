@@ -65,12 +65,11 @@ final class ShareSessions {
         let request = QueueChecker.Request(
             member: member, client: client.host, broker: broker, sentAt: world.now)
         inFlight = (request, queues)
-        var message = ShareFetchRequest()
-        (message.groupId, message.memberId, message.isRenewAck) = (group, member, renews)
-        message.shareSessionEpoch = sessions[broker]?.epoch ?? 0
+        var message = ShareFetchRequest(
+            groupId: group, memberId: member, shareSessionEpoch: sessions[broker]?.epoch ?? 0,
+            isRenewAck: renews)
         for (key, tasks) in queues {
-            var partition = ShareFetchRequest.FetchPartition()
-            partition.partitionIndex = key.partition
+            var partition = ShareFetchRequest.FetchPartition(partitionIndex: key.partition)
             if message.shareSessionEpoch > 0 {
                 partition.acknowledgementBatches = tasks.acknowledge(
                     in: request, lastGrant: lastGrant, mayRenew: renews, acceptsAll: client.isSteady)
@@ -99,9 +98,7 @@ final class ShareSessions {
         }
         message.topics.removeAll(where: \.partitions.isEmpty)
         message.forgottenTopicsData = known.filter { !wanted.contains($0) }.map {
-            var topic = ShareFetchRequest.ForgottenTopic()
-            (topic.topicId, topic.partitions) = ($0.topic, [$0.partition])
-            return topic
+            .init(topicId: $0.topic, partitions: [$0.partition])
         }
         let version = message.isRenewAck ? 2 : Int16(world.random(1...2))
         client.ask(message, version: version, at: request.broker, patienceMs: Self.timeoutMs) {
@@ -128,22 +125,19 @@ final class ShareSessions {
     private func acknowledge(_ full: ShareFetchRequest, _ client: KafkaClient) {
         let broker = inFlight!.request.broker
         let known = sessions.removeValue(forKey: broker)?.partitions ?? []
-        var message = ShareAcknowledgeRequest()
-        (message.groupId, message.memberId) = (group, member)
-        (message.shareSessionEpoch, message.isRenewAck) = (full.shareSessionEpoch, full.isRenewAck)
+        var message = ShareAcknowledgeRequest(
+            groupId: group, memberId: member, shareSessionEpoch: full.shareSessionEpoch,
+            isRenewAck: full.isRenewAck)
         message.topics = full.topics.map { source in
-            var topic = ShareAcknowledgeRequest.AcknowledgeTopic()
-            topic.topicId = source.topicId
+            var topic = ShareAcknowledgeRequest.AcknowledgeTopic(topicId: source.topicId)
             topic.partitions = source.partitions.map { fetched in
-                var partition = ShareAcknowledgeRequest.AcknowledgePartition()
-                partition.partitionIndex = fetched.partitionIndex
-                partition.acknowledgementBatches = fetched.acknowledgementBatches.map {
-                    var batch = ShareAcknowledgeRequest.AcknowledgementBatch()
-                    (batch.firstOffset, batch.lastOffset) = ($0.firstOffset, $0.lastOffset)
-                    batch.acknowledgeTypes = $0.acknowledgeTypes
-                    return batch
-                }
-                return partition
+                .init(
+                    partitionIndex: fetched.partitionIndex,
+                    acknowledgementBatches: fetched.acknowledgementBatches.map {
+                        .init(
+                            firstOffset: $0.firstOffset, lastOffset: $0.lastOffset,
+                            acknowledgeTypes: $0.acknowledgeTypes)
+                    })
             }
             return topic
         }

@@ -15,12 +15,10 @@ struct BackedUpState {
 
     /// Adds a user. The clients of the other state must have stopped.
     init(of cluster: Cluster) {
-        var (request, user) = (
-            AlterUserScramCredentialsRequest(), AlterUserScramCredentialsRequest.ScramCredentialUpsertion()
-        )
-        (user.name, user.mechanism, user.iterations) = ("restored", 1, 4096)
-        (user.salt, user.saltedPassword) = (Array(0..<16), Array(0..<32))
-        request.upsertions = [user]
+        let user = AlterUserScramCredentialsRequest.ScramCredentialUpsertion(
+            name: "restored", mechanism: 1, iterations: 4096, salt: Array(0..<16),
+            saltedPassword: Array(0..<32))
+        let request = AlterUserScramCredentialsRequest(upsertions: [user])
         CommandSession.require("a user can be created", in: cluster) { session in
             for result in try session.call(request).results {
                 try ClientError.check(result.errorCode, result.errorMessage)
@@ -81,7 +79,8 @@ struct BackedUpState {
     }
 
     private static func security(of cluster: Cluster) -> [String] {
-        var (users, acls) = (DescribeUserScramCredentialsRequest(), DescribeAclsRequest())
+        var users = DescribeUserScramCredentialsRequest()
+        var acls = DescribeAclsRequest()
         // 1 stands for any.
         (acls.resourceTypeFilter, acls.patternTypeFilter, acls.operation, acls.permissionType) = (1, 1, 1, 1)
         (acls.resourceNameFilter, acls.principalFilter, acls.hostFilter, users.users) = (nil, nil, nil, nil)

@@ -36,9 +36,8 @@ extension Cluster {
 
     /// Runs `cluster restore --original-is-gone --force`.
     func takeOverSources() {
-        var request = RestoreClusterRequest()
-        (request.originalIsGone, request.force) = (true, true)
-        request.history = newestImage?.remote.sources.first?.history ?? .zero
+        let request = RestoreClusterRequest(
+            history: newestImage?.remote.sources.first?.history ?? .zero, originalIsGone: true, force: true)
         let client = BlockingClient(cluster: self)
         require("a restored cluster takes over the original's objects") {
             let response = client.call(request, version: 0)

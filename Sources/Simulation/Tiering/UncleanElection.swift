@@ -62,10 +62,8 @@ struct UncleanElection {
         }
         producer.isQuiet = true
         steps.start(absent)
-        var topic = ElectLeadersRequest.TopicPartitions()
-        (topic.topic, topic.partitions) = (log.topicName, [log.partition])
-        var request = ElectLeadersRequest()
-        (request.electionType, request.topicPartitions, request.timeoutMs) = (1, [topic], 1000)
+        let topic = ElectLeadersRequest.TopicPartitions(topic: log.topicName, partitions: [log.partition])
+        let request = ElectLeadersRequest(electionType: 1, topicPartitions: [topic], timeoutMs: 1000)
         steps.require("an unclean election succeeds", everyMs: 200) {
             _ = admin.call(request, version: 2, at: absent.host)
             return cluster.leader(of: log.id)?.node === absent && producer.isAnswered

@@ -84,14 +84,11 @@ final class HistoryReader: ClientDriver {
     private func lookUp(in log: RecordLedger, at leader: Cluster.Leader, _ client: KafkaClient) {
         guard let time = log[randomOffset(in: log)]?.record.timestamp else { return }
         let (wantsLargest, sentAt, knownEnd) = (world.workload.once(in: 4), world.now, log.end)
-        var partition = ListOffsetsRequest.ListOffsetsPartition()
-        (partition.partitionIndex, partition.currentLeaderEpoch, partition.timestamp) = (
-            log.partition, leader.epoch.value, wantsLargest ? -3 : time
-        )
-        var topic = ListOffsetsRequest.ListOffsetsTopic()
-        (topic.name, topic.partitions) = (log.topicName, [partition])
-        var request = ListOffsetsRequest()
-        (request.replicaId, request.topics, request.timeoutMs) = (-1, [topic], 1000)
+        let partition = ListOffsetsRequest.ListOffsetsPartition(
+            partitionIndex: log.partition, currentLeaderEpoch: leader.epoch.value,
+            timestamp: wantsLargest ? -3 : time)
+        let topic = ListOffsetsRequest.ListOffsetsTopic(name: log.topicName, partitions: [partition])
+        let request = ListOffsetsRequest(replicaId: -1, topics: [topic], timeoutMs: 1000)
         client.ask(request, version: 10, at: leader.node.host, patienceMs: 2000) { [self] response in
             guard let found = response.topics.first?.partitions.first, found.errorCode == 0,
                 log.certainSince <= sentAt

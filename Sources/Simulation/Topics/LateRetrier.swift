@@ -31,8 +31,7 @@ final class LateRetrier: ClientDriver {
     }
 
     private func addProducer(_ client: KafkaClient) {
-        var request = InitProducerIdRequest()
-        request.transactionalId = nil
+        let request = InitProducerIdRequest(transactionalId: nil)
         coordinator.ask(request, version: 4, client) { [self] response in
             guard response.errorCode == 0 else { return }
             var builder = BatchBuilder(codec: .none)

@@ -48,19 +48,15 @@ struct LogScanner {
         .PartitionData?
     {
         guard let leader = cluster.leader(of: id) else { return nil }
-        var request = FetchRequest()
-        (request.isolationLevel, request.minBytes, request.maxWaitMs) = (readsCommitted ? 1 : 0, 1, 200)
+        var request = FetchRequest(maxWaitMs: 200, minBytes: 1, isolationLevel: readsCommitted ? 1 : 0)
         request.add(id, from: offset, maxBytes: fetchBytes, leaderEpoch: leader.epoch)
         return client.call(request, version: 12, at: leader.node.host)?.responses.first?.partitions.first
     }
 
     private func logStart(of id: TopicPartition) -> Int64? {
-        var partition = ListOffsetsRequest.ListOffsetsPartition()
-        (partition.partitionIndex, partition.timestamp) = (id.partition, -2)
-        var topic = ListOffsetsRequest.ListOffsetsTopic()
-        (topic.name, topic.partitions) = (id.topic, [partition])
-        var request = ListOffsetsRequest()
-        (request.replicaId, request.topics) = (-1, [topic])
+        let partition = ListOffsetsRequest.ListOffsetsPartition(partitionIndex: id.partition, timestamp: -2)
+        let topic = ListOffsetsRequest.ListOffsetsTopic(name: id.topic, partitions: [partition])
+        let request = ListOffsetsRequest(replicaId: -1, topics: [topic])
         return client.call(request, version: 7, at: cluster.leader(of: id)?.node.host)?.topics.first?
             .partitions.first?.offset
     }

@@ -19,10 +19,9 @@ final class PositionCommitter: ClientDriver {
 
     /// The group's position in this or another cluster.
     func position(in cluster: Cluster, _ client: BlockingClient) -> Int64 {
-        var topic = OffsetFetchRequest.OffsetFetchRequestTopic()
-        (topic.name, topic.partitionIndexes) = (log.topicName, [log.partition])
-        var request = OffsetFetchRequest()
-        (request.groupId, request.topics) = (Self.group, [topic])
+        let topic = OffsetFetchRequest.OffsetFetchRequestTopic(
+            name: log.topicName, partitionIndexes: [log.partition])
+        let request = OffsetFetchRequest(groupId: Self.group, topics: [topic])
         var position: Int64 = -1
         cluster.require("a group has a coordinator") {
             guard let response = client.call(request, version: 7), response.errorCode == 0,

@@ -69,6 +69,16 @@ final class RecordLedger {
             (entries[record.id].offset, idsByOffset[offset], end) = (offset, record.id, offset + 1)
             if isVisible { entries[record.id].transaction = nil }
         }
+        // Another replica may still have a record that the scanned one has compacted.
+        for (entry, old) in zip(entries, original.entries) where entry.offset == nil {
+            guard let offset = old.offset, offset >= contents.start, offset < contents.end,
+                idsByOffset[offset] == nil,
+                old.transaction?.mayBeCommitted != false,
+                original.mayBeCompacted(offset, before: contents.end)
+            else { continue }
+            entry.transaction?.requestCommit()
+            (entries[entry.record.id].offset, idsByOffset[offset]) = (offset, entry.record.id)
+        }
     }
 
     var topicName: String { spec.name }

@@ -31,25 +31,14 @@ final class QuorumOperator {
         _ id: Int32, directory: UUID128, listener: (name: String, host: String, port: UInt16),
         cluster: String, at server: HostID
     ) {
-        var message = AddRaftVoterRequest()
-        message.clusterId = cluster
-        message.timeoutMs = 10_000
-        message.voterId = id
-        message.voterDirectoryId = directory
-        var place = AddRaftVoterRequest.Listener()
-        place.name = listener.name
-        place.host = listener.host
-        place.port = listener.port
-        message.listeners = [place]
+        let message = AddRaftVoterRequest(
+            clusterId: cluster, timeoutMs: 10_000, voterId: id, voterDirectoryId: directory,
+            listeners: [.init(name: listener.name, host: listener.host, port: listener.port)])
         ask(message, at: server)
     }
 
     func removeVoter(_ id: Int32, directory: UUID128, cluster: String, at server: HostID) {
-        var message = RemoveRaftVoterRequest()
-        message.clusterId = cluster
-        message.voterId = id
-        message.voterDirectoryId = directory
-        ask(message, at: server)
+        ask(RemoveRaftVoterRequest(clusterId: cluster, voterId: id, voterDirectoryId: directory), at: server)
     }
 
     /// Sends a request and runs the cluster until the response has come. Returns nil if none comes.

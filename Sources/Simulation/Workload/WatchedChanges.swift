@@ -1,3 +1,5 @@
+import Vocabulary
+
 /// Changes that were acknowledged, against what those were told who watched all the time: each change once, none twice.
 ///
 /// A watch that stays tells everything from when it is set until its client's connection ends. A client that was answered at a zxid
@@ -37,7 +39,7 @@ package struct WatchedChanges {
     package func check(mayRead: (_ client: Int) -> Bool) -> String? {
         let sorted = changes.sorted { $0.zxid < $1.zxid }
         for (span, to) in spans {
-            var at = sorted.partitioningIndex { $0.zxid > span.from }
+            var at = sorted.partitionPoint { $0.zxid > span.from }
             while at < sorted.count, sorted[at].zxid <= to {
                 let change = sorted[at]
                 at += 1
@@ -49,17 +51,5 @@ package struct WatchedChanges {
             }
         }
         return nil
-    }
-}
-
-extension Array {
-    /// The first index for which it is so; it is so for all behind.
-    fileprivate func partitioningIndex(where isBehind: (Element) -> Bool) -> Int {
-        var (low, high) = (0, count)
-        while low < high {
-            let middle = (low + high) / 2
-            if isBehind(self[middle]) { high = middle } else { low = middle + 1 }
-        }
-        return low
     }
 }

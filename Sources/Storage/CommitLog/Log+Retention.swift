@@ -55,6 +55,14 @@ extension Log {
         do { return try delete(first: count, .logStart, now: now) } catch { throw .disk(error) }
     }
 
+    /// Takes back a start offset that was checkpointed in advance. Recovery would delete the records before it.
+    package func cancelEviction() throws(LogError) {
+        do throws(DiskError) {
+            try checkpoints?.lowerStart(
+                topicPartition, topicID, to: startOffset, recoveryPoint: recoveryPoint)
+        } catch { throw .disk(error) }
+    }
+
     /// How far `retention.bytes` would delete. Nil: nothing.
     package func excessEnd(highWatermark: Offset) -> Offset? {
         let count = retention.countExcess(upTo: highWatermark)

@@ -286,6 +286,7 @@ package struct LogCompaction {
         }
         try disk.writeBytes(out, to: fresh.log, at: fresh.size)
         fresh.size += Int64(out.count)
+        if let range = fresh.takeWriteback() { disk.startWriteBack(fresh.log, at: range.lowerBound, count: range.count) }
         byteCount += Int64(at + out.count)
         return (Int64(at), overflow)
     }

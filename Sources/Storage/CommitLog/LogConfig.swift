@@ -35,7 +35,7 @@ package struct LogConfig: Equatable, Sendable {
     /// 0 turns it off. Ours, not Kafka's.
     package var reserveStepBytes: Int64 = 16 << 20
     /// Instead, the file is kept filled with zeros in front of the writer, so that a sync of what is appended need not make it
-    /// longer: for a log that is synced all the time. Ours, not Kafka's; decision 0009.
+    /// longer: for a log that is synced all the time. Ours, not Kafka's; see docs/internals/quorum.md.
     package var fillsAhead = false
 
     /// Set if the topic uses the object store.
@@ -67,7 +67,7 @@ package struct LogConfig: Equatable, Sendable {
     }
 
     /// With the retention of the local copy in place of the total one.
-    var local: LogConfig {
+    package var local: LogConfig {
         guard isTiered, let tiering else { return self }
         func lower(_ local: Int64, _ total: Int64) -> Int64 { total < 0 || !cleanupDelete ? local : local < 0 ? total : min(local, total) }
         var config = self

@@ -77,11 +77,7 @@ package final class LogPrefix {
                 try log.store.flushActiveIndexes()
             }
             log.sequencer.restore(log.sequencer.producers, lastAborted: try replay.lastAborted())
-            var epochs = staged.sequencer.epochs
-            for entry in log.sequencer.epochs.entries {
-                _ = epochs.assign(entry.epoch, startOffset: entry.startOffset)
-            }
-            log.sequencer.setEpochs(epochs, changedFrom: log.endOffset)
+            log.prepend(staged.sequencer.epochs)
             // Readers may remember where these batches were in the segments that were evicted.
             log.publish(afterRewrite: true)
             try log.makeDurable()
@@ -109,6 +105,49 @@ extension Log {
             let written = segment.tail?.unwrittenFrom ?? segment.size
             return (try? disk.sizeOf(segment.path)) ?? -1 < written
         }
+    }
+
+    /// The first segment can hold batches before `startOffset`, which no leader has compared with its own. Checks their
+    /// leader epochs from `start` on, and adds those to the log's. Call before the start is lowered. Blocks.
+    ///
+    /// - Parameter expected: where each epoch of the committed log begins.
+    package func verifyHiddenBatches(from start: Offset, expected: [(epoch: LeaderEpoch, start: Offset)])
+        throws(LogError)
+    {
+        var epochs = LeaderEpochs()
+        for (entry, next) in zip(expected, expected.dropFirst().map(\.start) + [startOffset]) {
+            let (first, end) = (max(entry.start, start, firstSegmentOffset), min(next, startOffset))
+            guard first < end else { continue }
+            for offset in [first, end + -1] {
+                guard let header = try header(at: offset), header.baseOffset < end.value,
+                    header.partitionLeaderEpoch != entry.epoch.value
+                else { continue }
+                throw .unfitting(
+                    "this replica has a diverged record at offset \(offset); reassign the partition away from this broker, and back"
+                )
+            }
+            _ = epochs.assign(entry.epoch, startOffset: first)
+        }
+        prepend(epochs)
+    }
+
+    private func header(at offset: Offset) throws(LogError) -> BatchHeader? {
+        let segment = segments[segments.index(for: offset)]
+        guard let place = try segments.batch(at: offset, in: segment) else { return nil }
+        do throws(DiskError) {
+            let bytes = try segment.file.readBytes(at: place.position, count: place.size, disk)
+            return try? BatchHeader(bytes.span.bytes)
+        } catch {
+            throw .disk(error)
+        }
+    }
+
+    fileprivate func prepend(_ earlier: LeaderEpochs) {
+        var epochs = earlier
+        for entry in sequencer.epochs.entries {
+            _ = epochs.assign(entry.epoch, startOffset: entry.startOffset)
+        }
+        sequencer.setEpochs(epochs, changedFrom: endOffset)
     }
 
     /// For an offset that the first segment holds. Blocks.

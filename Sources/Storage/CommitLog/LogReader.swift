@@ -50,7 +50,7 @@ package final class LogReader: Sendable {
         case nothing
         case slice(LogSlice)
         /// Only the files can tell.
-        case lookUp(LogLookUp)
+        indirect case lookUp(LogLookUp)
     }
 
     /// The whole batches from the one that holds `from` up to `bound`, in one segment, `maxBytes` at most. Looks only into memory.
@@ -171,6 +171,9 @@ extension LogReader {
         guard let repair = view.withLock({ $0.partialRepair }), repair.file == file else { return nil }
         return [repair.batch.lowerBound, repair.batch.upperBound].first { $0 > position }
     }
+
+    /// Nil while the log is closed.
+    var activeSegment: (file: SegmentFile, size: Int64)? { view.withLock { $0.segments.last.map { ($0.file, $0.size) } } }
 
     var segmentCount: Int { view.withLock { $0.segments.count } }
 

@@ -160,13 +160,21 @@ struct ProducerStates: Equatable, Sendable {
     /// - Returns: what it did to the producer's transaction.
     @discardableResult
     mutating func note(_ header: BatchHeader, _ marker: TransactionMarker? = nil, now: Timestamp) -> TransactionChange? {
+        var previous: ProducerState?
+        return note(header, marker, now: now, previous: &previous)
+    }
+
+    /// - Parameter previous: receives the producer's state before the batch.
+    mutating func note(_ header: BatchHeader, _ marker: TransactionMarker?, now: Timestamp, previous: inout ProducerState?) -> TransactionChange? {
         var change: TransactionChange?
         if states.count >= roomEnds, states[header.producerID] == nil {
             _ = expire(now: now, limit: Self.repetitionsEndMs)
             hasReachedCountMax = true
             roomEnds = max(Self.countMax, states.count + Self.countMax / 4)
         }
-        var state = states[header.producerID] ?? ProducerState()
+        let index = states.index(forKey: header.producerID)
+        previous = index.map { states.values[$0] }
+        var state = previous ?? ProducerState()
         let beginsEpoch = header.producerEpoch > state.epoch
         let isNew = state.epoch < 0
         if header.producerEpoch != state.epoch { state.begin(epoch: header.producerEpoch) }
@@ -194,7 +202,7 @@ struct ProducerStates: Equatable, Sendable {
                     lastSequence: header.lastSequence, lastOffset: header.lastOffset,
                     offsetDelta: header.lastOffsetDelta, timestamp: header.maxTimestamp))
         }
-        states[header.producerID] = state
+        if let index { states.values[index] = state } else { states[header.producerID] = state }
         return change
     }
 

@@ -1,5 +1,4 @@
 import Ports
-import Synchronization
 import Vocabulary
 
 /// A segment's three indexes. Each is allocated on first use, because idle segments need none and most have no
@@ -11,9 +10,9 @@ final class SegmentIndexes: Sendable {
     private let isCleaned: Bool
     private let isNew: Bool
     private let hasAborted: Bool
-    private let offsetIndex: AtomicLazyReference<OffsetIndex> = AtomicLazyReference()
-    private let timeIndex: AtomicLazyReference<TimeIndex> = AtomicLazyReference()
-    private let abortedIndex: AtomicLazyReference<AbortedIndex> = AtomicLazyReference()
+    private let offsetIndex: LazyReference<OffsetIndex> = LazyReference()
+    private let timeIndex: LazyReference<TimeIndex> = LazyReference()
+    private let abortedIndex: LazyReference<AbortedIndex> = LazyReference()
 
     /// - Parameter isNew: the offset and time indexes have no files.
     /// - Parameter hasAborted: the index of aborted transactions has a file.

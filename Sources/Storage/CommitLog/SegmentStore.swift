@@ -249,6 +249,7 @@ final class SegmentStore {
         do { try step() } catch {
             guard error.reason == .noSpace else { throw error }
             try removeDeletedFiles { _ in true }
+            disk.reclaim(.max)
             try space?.releaseReserve()
             // A file system may reuse blocks only after it has committed their release.
             try disk.sync(.directory(directory))

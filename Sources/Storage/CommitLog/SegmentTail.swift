@@ -11,29 +11,57 @@ package final class SegmentTail: Sendable {
     /// Limits the write that an append or an fsync may have to make first.
     static let bytesMax: Int = 2 << 20
 
+    /// Below the size from which malloc maps new pages.
+    private static let chunkBytesMax: Int = 64 << 10
+
+    private struct Chunk {
+        let memory: UnsafeMutableRawPointer
+        /// In the file.
+        let range: Range<Int64>
+    }
+
     private struct State: @unchecked Sendable {
-        var blocks: [UnsafeMutableRawPointer] = []
-        /// The file position of the first block.
-        var origin: Int64 = 0
+        /// Consecutive, and each a whole number of blocks.
+        var chunks: [Chunk] = []
         var unwritten: Range<Int64> = 0..<0
 
         func forEachPiece(of range: Range<Int64>, _ body: (UnsafeMutableRawBufferPointer) -> Void) {
-            var (at, end) = (Int(range.lowerBound - origin), Int(range.upperBound - origin))
-            while at < end {
-                let count = min(end - at, blockBytes - at % blockBytes)
+            var (at, index) = (range.lowerBound, chunks.count - 1)
+            while index > 0, chunks[index].range.lowerBound > at { index -= 1 }
+            while at < range.upperBound {
+                let chunk = chunks[index]
+                let end = min(range.upperBound, chunk.range.upperBound)
                 body(
                     UnsafeMutableRawBufferPointer(
-                        start: blocks[at / blockBytes] + at % blockBytes, count: count))
-                at += count
+                        start: chunk.memory + Int(at - chunk.range.lowerBound), count: Int(end - at)))
+                (at, index) = (end, index + 1)
+            }
+        }
+
+        /// Grows by at least a quarter if the budget allows, so that few appends allocate.
+        mutating func allocate(upTo end: Int64, _ budget: TailBudget) {
+            while case let start = chunks.last?.range.upperBound ?? unwritten.lowerBound, start < end {
+                let needed = (Int(end - start) + blockBytes - 1) / blockBytes * blockBytes
+                let ahead = Int(start - unwritten.lowerBound) / 4 / blockBytes * blockBytes
+                let count = min(ahead > needed && budget.hasRoom(for: ahead) ? ahead : needed, chunkBytesMax)
+                budget.reserve(count)
+                chunks.append(
+                    Chunk(
+                        memory: .allocate(byteCount: count, alignment: 16),
+                        range: start..<start + Int64(count)))
             }
         }
 
         mutating func keep(_ range: Range<Int64>, _ budget: TailBudget) {
-            let count = range.isEmpty ? blocks.count : Int(range.lowerBound - origin) / blockBytes
-            for block in blocks[..<count] { block.deallocate() }
-            blocks.removeFirst(count)
-            budget.release(count * blockBytes)
-            (origin, unwritten) = (origin + Int64(count * blockBytes), range)
+            var freed = 0
+            chunks.removeAll { chunk in
+                guard range.isEmpty || chunk.range.upperBound <= range.lowerBound else { return false }
+                chunk.memory.deallocate()
+                freed += chunk.range.count
+                return true
+            }
+            budget.release(freed)
+            unwritten = range
         }
     }
 
@@ -41,7 +69,7 @@ package final class SegmentTail: Sendable {
     private let file: FileID
     private let budget: TailBudget
     private let state: Mutex<State> = Mutex(State())
-    /// Held during a write and while blocks are freed. Taken before `state`.
+    /// Held during a write and while chunks are freed. Taken before `state`.
     private let writeLock: Mutex<Void> = Mutex(())
     private let isScheduled: Atomic<Bool> = Atomic(false)
     private let hasFailed: Atomic<Bool> = Atomic(false)
@@ -59,13 +87,10 @@ package final class SegmentTail: Sendable {
     func append(_ pieces: ArraySlice<UnsafeRawBufferPointer>, byteCount: Int, at position: Int64) {
         nonisolated(unsafe) let pieces = pieces
         state.withLock { state in
-            if state.unwritten.isEmpty { (state.origin, state.unwritten) = (position, position..<position) }
+            if state.unwritten.isEmpty { state.unwritten = position..<position }
             invariant(
                 position == state.unwritten.upperBound, "an append at \(position) does not continue the tail")
-            let needed = Int(position - state.origin) + byteCount
-            let missing = max(0, (needed + Self.blockBytes - 1) / Self.blockBytes - state.blocks.count)
-            if missing > 0 { budget.reserve(missing * Self.blockBytes) }
-            for _ in 0..<missing { state.blocks.append(.allocate(byteCount: Self.blockBytes, alignment: 16)) }
+            state.allocate(upTo: position + Int64(byteCount), budget)
             var end = position
             for piece in pieces {
                 var copied = 0
@@ -102,16 +127,18 @@ package final class SegmentTail: Sendable {
     package func flush() throws(DiskError) {
         if unwrittenFrom == nil { return }
         try writeLock.withLock { _ throws(DiskError) in
-            let taken = state.withLock { $0 }
-            if taken.unwritten.isEmpty { return }
-            var pieces: [UnsafeRawBufferPointer] = []
-            pieces.reserveCapacity(taken.blocks.count)
-            taken.forEachPiece(of: taken.unwritten) { pieces.append(UnsafeRawBufferPointer($0)) }
-            do throws(DiskError) { try disk.write(pieces, to: file, at: taken.unwritten.lowerBound) } catch {
+            nonisolated(unsafe) var pieces: [UnsafeRawBufferPointer] = []
+            let taken = state.withLock { state in
+                pieces.reserveCapacity(state.chunks.count)
+                state.forEachPiece(of: state.unwritten) { pieces.append(UnsafeRawBufferPointer($0)) }
+                return state.unwritten
+            }
+            if taken.isEmpty { return }
+            do throws(DiskError) { try disk.write(pieces, to: file, at: taken.lowerBound) } catch {
                 hasFailed.store(true, ordering: .relaxed)
                 throw error
             }
-            state.withLock { $0.keep(taken.unwritten.upperBound..<$0.unwritten.upperBound, budget) }
+            state.withLock { $0.keep(taken.upperBound..<$0.unwritten.upperBound, budget) }
         }
     }
 
@@ -124,7 +151,10 @@ package final class SegmentTail: Sendable {
 
     /// Call after an append.
     /// - Returns: true if the caller must arrange a `flush`, which `unschedule` must precede.
-    package func schedule() -> Bool { !isScheduled.exchange(true, ordering: .sequentiallyConsistent) }
+    package func schedule() -> Bool {
+        !isScheduled.load(ordering: .sequentiallyConsistent)
+            && !isScheduled.exchange(true, ordering: .sequentiallyConsistent)
+    }
 
     package func unschedule() { isScheduled.store(false, ordering: .sequentiallyConsistent) }
 

@@ -91,8 +91,9 @@ struct Sequencer {
         noteEpoch(of: header)
         endOffset = Offset(header.nextOffset)
         guard header.producerID >= 0 else { return nil }
-        undo.append((header.producerID, producers[header.producerID]))
-        guard let change = producers.note(header, marker, now: now) else { return nil }
+        undo.append((header.producerID, nil))
+        guard let change = producers.note(header, marker, now: now, previous: &undo[undo.count - 1].state)
+        else { return nil }
         transactionChanges?.append(change)
         guard let aborted = transactions.note(change, by: header.producerID, marker) else { return nil }
         lastAborted = aborted.lastOffset

@@ -13,9 +13,11 @@ package final class TailBudget: Sendable {
     /// The disk space that a new tail reserves. A small budget needs less.
     var reservationBytesMin: Int64 { Int64(min(bytesMax / 512, 32 << 10)) }
 
-    /// Whether more than half is in use. True only once until `pressureHandled`.
+    package var isLow: Bool { usedBytes > bytesMax / 2 }
+
+    /// Like `isLow`, but true only once until `pressureHandled`.
     package func takePressure() -> Bool {
-        usedBytes > bytesMax / 2 && !isPressureReported.exchange(true, ordering: .relaxed)
+        isLow && !isPressureReported.exchange(true, ordering: .relaxed)
     }
 
     package func pressureHandled() { isPressureReported.store(false, ordering: .relaxed) }

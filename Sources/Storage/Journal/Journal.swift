@@ -15,16 +15,19 @@ package final class Journal: Sendable {
     package struct Settings: Sendable {
         /// The file never grows beyond this. Also what recovery reads at most.
         let bytesMax: Int64
+        /// The limit until the throughput needs more.
+        let initialBytesMax: Int64
         /// It begins with this, and grows by it ahead of need.
         let stepBytes: Int
         /// One write holds no more.
         let writeBytesMax: Int
 
-        package init(bytesMax: Int64) {
+        package init(bytesMax: Int64, initialBytesMax: Int64 = .max) {
             let block = Int64(JournalFormat.blockBytes)
             self.bytesMax = max(64, bytesMax / block) * block
-            stepBytes = Int(min(1 << 20, self.bytesMax / 16 / block * block))
-            writeBytesMax = Int(min(4 << 20, self.bytesMax / 8))
+            self.initialBytesMax = max(64, min(bytesMax, initialBytesMax) / block) * block
+            stepBytes = Int(min(1 << 20, self.initialBytesMax / 16 / block * block))
+            writeBytesMax = Int(min(4 << 20, self.initialBytesMax / 8))
         }
     }
 
@@ -51,6 +54,7 @@ package final class Journal: Sendable {
 
     private struct State {
         var ring: JournalRing
+        var size: JournalSize
         /// What waits for the next write, whose number this is.
         var filling = JournalBuffer()
         var number: UInt64 = 1
@@ -73,7 +77,12 @@ package final class Journal: Sendable {
         /// Bytes that went to the files alone since the last round: recovery reads them too.
         var besides: Int64 = 0
         var isRoundUnderWay = false
+        /// The size of which half was in use when the round began.
+        var roundSize: Int64 = 0
+        /// How many of `underWay` are not started.
+        var unstarted = 0
         var groupCommit = GroupCommit()
+        var pacer = IOPacer()
         var isAbandoned = false
 
         var isFillingDue: Bool {
@@ -82,12 +91,12 @@ package final class Journal: Sendable {
 
         func isGrowthDue(_ settings: Settings) -> Bool {
             // Just ahead of the writes, so that the zeros cost no more bandwidth than the records.
-            let wanted = min(settings.bytesMax, ring.next + 16 * Int64(settings.stepBytes))
+            let wanted = min(size.bytes, ring.next + 16 * Int64(settings.stepBytes))
             return !isGrowing && !cannotGrow && ring.end < wanted
         }
 
-        func isRoundDue(_ settings: Settings, size: Int64) -> Bool {
-            !isAbandoned && !isRoundUnderWay && (ring.neededBytes >= (ring.wrappedSize ?? size) / 2 || besides >= settings.bytesMax / 2)
+        func isRoundDue(size: Int64) -> Bool {
+            !isAbandoned && !isRoundUnderWay && (ring.neededBytes >= (ring.wrappedSize ?? size) / 2 || besides >= self.size.bytes / 2)
         }
 
         /// Closes the filling buffer, and gives it its place in the file.
@@ -99,6 +108,7 @@ package final class Journal: Sendable {
                     number: number, waiting: waiting, buffer: filling, entriesBefore: entriesBefore, position: position, fileSize: ring.end,
                     overlaps: !underWay.isEmpty))
             number += 1
+            unstarted += 1
             entriesBefore = entries
             waiting = 0
             filling = spares.popLast() ?? JournalBuffer()
@@ -134,7 +144,8 @@ package final class Journal: Sendable {
         self.file = file
         self.id = id
         self.settings = settings
-        state = Mutex(State(ring: JournalRing(end: end), tailSerial: tailSerial))
+        let size = JournalSize(bytes: settings.initialBytesMax, bytesMax: settings.bytesMax)
+        state = Mutex(State(ring: JournalRing(end: end), size: size, tailSerial: tailSerial))
     }
 
     /// Begins a journal with nothing in it, in the file of the one before if there is one. Waits for the disk.
@@ -148,9 +159,9 @@ package final class Journal: Sendable {
             // Pages whose write-back failed in an earlier process must not be reused.
             disk.discardWriteErrors(of: file)
             disk.dropCache(file, in: 0..<end)
-            if end > settings.bytesMax {
-                try disk.truncate(file, to: settings.bytesMax)
-                end = settings.bytesMax
+            if end > settings.initialBytesMax {
+                try disk.truncate(file, to: settings.initialBytesMax)
+                end = settings.initialBytesMax
             }
             if end < settings.stepBytes {
                 try disk.write([Zeros.bytes(settings.stepBytes)], to: file, at: 0)
@@ -173,8 +184,8 @@ package final class Journal: Sendable {
     private func update<Result: Sendable>(_ body: (inout State) -> Result) -> Result {
         state.withLock { state in
             let result = body(&state)
-            var now: Due = state.isFillingDue || state.underWay.contains { !$0.isStarted } ? .write : []
-            if state.isGrowthDue(settings) || state.isRoundDue(settings, size: state.cannotGrow ? state.ring.end : settings.bytesMax) {
+            var now: Due = state.unstarted > 0 || state.isFillingDue ? .write : []
+            if state.isGrowthDue(settings) || state.isRoundDue(size: state.cannotGrow ? state.ring.end : state.size.bytes) {
                 now.insert(.space)
             }
             if now.rawValue != due.load(ordering: .relaxed) { due.store(now.rawValue, ordering: .sequentiallyConsistent) }
@@ -209,6 +220,7 @@ package final class Journal: Sendable {
             space = state.filling.reserve(more)
             state.entries += UInt64(entries.count)
             state.waiting |= waiter
+            state.pacer.appended(more)
             return (state.filling, state.number)
         }
         guard let reserved else { return nil }
@@ -220,7 +232,12 @@ package final class Journal: Sendable {
     }
 
     /// Batches went to their files alone.
-    package func went(besides byteCount: Int) { update { $0.besides += Int64(byteCount) } }
+    package func went(besides byteCount: Int) {
+        update { state in
+            state.besides += Int64(byteCount)
+            state.pacer.appended(byteCount)
+        }
+    }
 
     // MARK: - Writing
 
@@ -232,6 +249,7 @@ package final class Journal: Sendable {
             if state.isFillingDue { state.seal() }
             guard let index = state.underWay.firstIndex(where: { !$0.isStarted && $0.buffer.isFilled }) else { return nil }
             state.underWay[index].isStarted = true
+            state.unstarted -= 1
             return state.underWay[index]
         }
         guard let next else { return nil }
@@ -255,10 +273,14 @@ package final class Journal: Sendable {
                     invariantFailed("journal write \(number) completed twice")
                 }
                 state.underWay[index].isDone = true
-                if let start, let now { state.groupCommit.writeEnded(after: now - start, overlapped: state.underWay[index].overlaps) }
+                if let start, let now {
+                    state.groupCommit.writeEnded(after: now - start, overlapped: state.underWay[index].overlaps)
+                    state.pacer.writeEnded(began: start, now: now)
+                    state.size.wrote(JournalFormat.roundedUp(state.underWay[index].buffer.count), at: now)
+                }
                 var waiting: UInt64 = 0
-                while let first = state.underWay.first, first.isDone {
-                    state.underWay.removeFirst()
+                while !state.underWay.isEmpty, state.underWay[0].isDone {
+                    let first = state.underWay.removeFirst()
                     state.durable = first.number
                     waiting |= first.waiting
                     state.keep(first.buffer)
@@ -282,6 +304,23 @@ package final class Journal: Sendable {
 
     package var isAbandoned: Bool { state.withLock { $0.isAbandoned } }
 
+    // MARK: - Background I/O
+
+    /// Nil while the journal is idle.
+    package func activePacer(at now: Instant) -> IOPacer? { state.withLock { $0.pacer.isJournalActive(at: now) ? $0.pacer : nil } }
+
+    package func pace(_ change: (inout IOPacer) -> Void) { state.withLock { change(&$0.pacer) } }
+
+    /// Whether a round of fsyncs can afford to pause: at its present rate, it ends before another eighth of the journal is used.
+    /// - Parameter progress: from 0 to 1.
+    package func isRoundAhead(progress: Double) -> Bool {
+        state.withLock { state in
+            let size = min(state.ring.wrappedSize ?? .max, state.roundSize)
+            let used = max(state.ring.neededBytes - size / 2, state.besides)
+            return state.isRoundUnderWay && !state.isAbandoned && Double(used) < progress * Double(size / 8)
+        }
+    }
+
     // MARK: - Room
 
     /// By so much it grows.
@@ -293,7 +332,10 @@ package final class Journal: Sendable {
         return update { state in
             guard state.isGrowthDue(settings) else { return nil }
             state.isGrowing = true
-            let count = min(settings.stepBytes, Int(settings.bytesMax - state.ring.end))
+            // Records queue after the zeros, so the steps are small for as long as they keep up.
+            let isAhead = state.ring.end - state.ring.next >= 14 * stepBytes
+            let step = isAhead ? JournalFormat.roundedUp(settings.stepBytes / 4) : settings.stepBytes
+            let count = min(step, Int(state.size.bytes - state.ring.end))
             return DurableWrite(file: file, position: state.ring.end, bytes: Zeros.bytes(count))
         }
     }
@@ -312,7 +354,9 @@ package final class Journal: Sendable {
     package func takeRoundDue(mayGrow: Bool) -> Bool {
         guard !mayGrow || isDue(.space) else { return false }
         return update { state in
-            guard state.isRoundDue(settings, size: mayGrow && !state.cannotGrow ? settings.bytesMax : state.ring.end) else { return false }
+            let size = mayGrow && !state.cannotGrow ? state.size.bytes : state.ring.end
+            guard state.isRoundDue(size: size) else { return false }
+            state.roundSize = size
             state.isRoundUnderWay = true
             state.besides = 0
             return true

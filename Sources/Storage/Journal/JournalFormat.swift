@@ -132,12 +132,11 @@ enum JournalFormat {
         out.put(UInt64(bitPattern: entry.segment.value), at: 40)
         out.put(UInt64(bitPattern: entry.position), at: 48)
         out.put(UInt64(entry.byteCount), at: 56)
-        var at = entryHeaderBytes
-        for byte in entry.partition.topic.utf8 {
-            out[at] = byte
-            at += 1
+        var topic = entry.partition.topic
+        return topic.withUTF8 { name in
+            UnsafeMutableRawBufferPointer(rebasing: out[entryHeaderBytes...]).copyMemory(from: UnsafeRawBufferPointer(name))
+            return entryHeaderBytes + name.count
         }
-        return at
     }
 
     /// The entry at `at`, which moves to its batches; nil when there is none that is whole.

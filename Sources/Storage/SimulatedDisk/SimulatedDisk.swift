@@ -44,6 +44,9 @@ package final class SimulatedDisk: Disk {
         var directorySynced: [String: Int] = [:]
         /// All files' bytes and reserved blocks.
         var used: Int64 = 0
+        var defersReclaiming = false
+        /// Only gives the scheduler work to do. `used` does not include it.
+        var reclaimableBytes: Int64 = 0
     }
     struct OpenFile: Sendable {
         let inode: Int
@@ -120,9 +123,16 @@ extension SimulatedDisk {
     package func remove(_ path: String) throws(DiskError) {
         try with { state throws(DiskError) in
             try state.begin(.remove, path)
+            if state.defersReclaiming, case .file(let inode)? = state.names[path] { state.reclaimableBytes += state.files[inode]!.allocatedBytes }
             state.unlink(path)
         }
     }
+
+    package func deferReclaiming(_ isDeferred: Bool) { peek { $0.defersReclaiming = isDeferred } }
+
+    package var reclaimableBytes: Int64 { peek { $0.reclaimableBytes } }
+
+    package func reclaim(_ byteCount: Int64) { peek { $0.reclaimableBytes -= min(byteCount, $0.reclaimableBytes) } }
 
     package func exists(_ path: String) -> Bool {
         peek { $0.names[path] != nil || path.isEmpty }

@@ -5,23 +5,20 @@ import Vocabulary
 
 /// Records made once and sent many times: before each sending only a few fields are set and the checksum summed up,
 /// so that the load costs this program little and the broker all of it.
-struct BatchTemplate {
-    /// Shared by the copies of a template, so that each batch is compressed once for all producers.
-    private final class CompressedBatches {
-        struct Key: Hashable { let lane: Int; let count: Int }
-        var batches: [Key: [UInt8]] = [:]
-    }
+final class BatchTemplate {
+    private struct CacheKey: Hashable { let lane: Int; let count: Int }
 
     private var values: [[UInt8]]
     private let codec: Codec
     private let stampsTimes: Bool
     /// The uncompressed batch of all records.
     private var whole: [UInt8]
-    /// Where each record ends and where its value begins, in `whole`.
+    /// Where each record ends and where its stamp begins, in `whole`.
     private var ends: [Int] = []
-    private var valueStarts: [Int] = []
+    private var stampStarts: [Int] = []
     private var keyStarts: [Int] = []
-    private let compressed = CompressedBatches()
+    private var compressed: [CacheKey: [UInt8]] = [:]
+    private var headers: [BatchBuilder.Header]
     private var scratch: BatchBuilder
     /// Checksum of the records in `whole`. Unless times or keys are set, only the header's checksum is recomputed.
     private let recordsChecksum: UInt32
@@ -30,21 +27,22 @@ struct BatchTemplate {
     var recordCount: Int { values.count }
 
     init(_ plan: ProducePlan, using chance: inout SeededGenerator) {
-        codec = plan.codec
+        codec = plan.settings.codec
         stampsTimes = plan.stampsTimes
-        var builder = BatchBuilder(codec: .none, capacity: plan.batchBytes)
+        var builder = BatchBuilder(codec: .none, capacity: plan.settings.batchBytes)
         let key = plan.keys > 0 ? ProducePlan.key(0) : nil
         var values: [[UInt8]] = []
+        headers = plan.stampsHeader ? [(RecordStamp.headerKey, [UInt8](repeating: 0, count: RecordStamp.byteCount))] : []
         repeat {
             values.append(plan.payload.fill(plan.recordSize, using: &chance))
-            builder.append(timestamp: 0, key: key, value: values.last!)
-            let next = builder.sizeIncrease(timestamp: 0, key: key, value: values.last!)
-            if builder.sizeInBytes + next > plan.batchBytes { break }
+            builder.append(timestamp: 0, key: key, value: values.last!, headers: headers)
+            let next = builder.sizeIncrease(timestamp: 0, key: key, value: values.last!, headers: headers)
+            if builder.sizeInBytes + next > plan.settings.batchBytes { break }
         } while true
         self.values = values
         let bytes = builder.finish()
         whole = bytes
-        scratch = BatchBuilder(codec: plan.codec)
+        scratch = BatchBuilder(codec: plan.settings.codec)
         recordsChecksum = crc32c(bytes.span.bytes.extracting(BatchHeader.byteCount..<bytes.count))
         shift = ChecksumShift(byteCount: bytes.count - BatchHeader.byteCount)
         let payload = bytes.span.bytes.extracting(BatchHeader.byteCount..<bytes.count)
@@ -55,7 +53,7 @@ struct BatchTemplate {
             }
             ends.append(BatchHeader.byteCount + at)
             keyStarts.append(BatchHeader.byteCount + (record.key?.lowerBound ?? 0))
-            valueStarts.append(BatchHeader.byteCount + (record.value?.lowerBound ?? 0))
+            stampStarts.append(BatchHeader.byteCount + (plan.stampsHeader ? at - RecordStamp.byteCount : record.value?.lowerBound ?? 0))
         }
     }
 
@@ -75,36 +73,34 @@ struct BatchTemplate {
     }
 
     /// A batch of the first `count` records.
-    /// - Parameter due: when each was due, for templates that stamp times.
+    /// - Parameter stamp: each record's stamp, for templates that stamp times.
     /// - Parameter keys: the lane's key numbers, from which each record draws one; empty without keys.
-    mutating func batch(
-        _ count: Int, _ marks: Marks, lane: Int, keys: [Int], using chance: inout SeededGenerator, due: (Int) -> Instant
+    func batch(
+        _ count: Int, _ marks: Marks, lane: Int, keys: [Int], using chance: inout SeededGenerator, stamp: (Int) -> RecordStamp
     ) -> [UInt8] {
         if codec == .none {
             for start in keyStarts.prefix(keys.isEmpty ? 0 : count) {
                 ProducePlan.setKey(keys.randomElement(using: &chance)!, in: &whole, at: start)
             }
-            return plain(count, marks, hasKeys: !keys.isEmpty, due: due)
+            return plain(count, marks, hasKeys: !keys.isEmpty, stamp: stamp)
         }
         var batch: [UInt8]
-        let cacheKey = CompressedBatches.Key(lane: lane, count: count)
-        if !stampsTimes, let known = compressed.batches[cacheKey] {
+        let cacheKey = CacheKey(lane: lane, count: count)
+        if !stampsTimes, let known = compressed[cacheKey] {
             batch = known
         } else {
-            batch = pack(count, due: due) { keys.randomElement(using: &chance).map(ProducePlan.key) }
-            if !stampsTimes { compressed.batches[cacheKey] = batch }
+            batch = pack(count, stamp: stamp) { keys.randomElement(using: &chance).map(ProducePlan.key) }
+            if !stampsTimes { compressed[cacheKey] = batch }
         }
         BatchPatch.write(&batch) { Self.mark($0, marks) }
         return batch
     }
 
-    private mutating func plain(_ count: Int, _ marks: Marks, hasKeys: Bool, due: (Int) -> Instant) -> [UInt8] {
+    private func plain(_ count: Int, _ marks: Marks, hasKeys: Bool, stamp: (Int) -> RecordStamp) -> [UInt8] {
         if stampsTimes {
             whole.withUnsafeMutableBytes { out in
                 for index in 0..<count {
-                    out.storeBytes(
-                        of: due(index).nanoseconds.bigEndian, toByteOffset: valueStarts[index], as: Int64.self
-                    )
+                    stamp(index).write(to: out, at: stampStarts[index])
                 }
             }
         }
@@ -133,14 +129,14 @@ struct BatchTemplate {
         return part
     }
 
-    private mutating func pack(_ count: Int, due: (Int) -> Instant, key: () -> [UInt8]?) -> [UInt8] {
+    private func pack(_ count: Int, stamp: (Int) -> RecordStamp, key: () -> [UInt8]?) -> [UInt8] {
         for index in 0..<count {
-            if stampsTimes {
-                values[index].withUnsafeMutableBytes {
-                    $0.storeBytes(of: due(index).nanoseconds.bigEndian, as: Int64.self)
-                }
+            if !headers.isEmpty {
+                headers[0].value?.withUnsafeMutableBytes { stamp(index).write(to: $0, at: 0) }
+            } else if stampsTimes {
+                values[index].withUnsafeMutableBytes { stamp(index).write(to: $0, at: 0) }
             }
-            scratch.append(timestamp: 0, key: key(), value: values[index])
+            scratch.append(timestamp: 0, key: key(), value: values[index], headers: headers)
         }
         return scratch.finish()
     }

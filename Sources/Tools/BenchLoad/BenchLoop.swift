@@ -3,94 +3,41 @@ package import ClientRuntime
 package import TLS
 package import Vocabulary
 
-/// The event loop of a produce, consume, end-to-end or queue benchmark.
+/// The event loop of every benchmark that uses the Kafka protocol.
 package struct BenchLoop {
     package let driver: SocketDriver<BenchClient>
-    package let timeline = BenchTimeline(latencyKinds: 1)
-    private let isEndToEnd: Bool
-    private let records: Int?
+    package let loads: [any Load]
+    package let producers: [any ProducingLoad]
+    package let readers: [any Load]
+    package let meter: BenchMeter
 
-    /// - Parameter records: the record count that ends the run, if there is one.
-    package init(_ clients: [BenchClient], tls: TLSContext?, isEndToEnd: Bool, records: Int?) {
-        driver = SocketDriver(clients, tls: tls)
-        self.isEndToEnd = isEndToEnd
-        self.records = records
+    package init(producers: [any ProducingLoad], readers: [any Load], meter: BenchMeter, tls: TLSContext?) {
+        (self.producers, self.readers, self.meter) = (producers, readers, meter)
+        loads = readers + producers.map { $0 as any Load }
+        driver = SocketDriver(loads.map(BenchClient.init), tls: tls)
     }
 
-    private var clients: [BenchClient] { driver.machines }
-
-    /// All records of a counted run are acknowledged, and read where someone reads them.
+    /// All records are finished, and read by every subscription.
     package var isOver: Bool {
-        if isEndToEnd {
-            guard let records else { return false }
-            return clients.allSatisfy { if case .producer(let load) = $0 { load.isDone } else { true } }
-                && counts.records >= records
-        }
-        return clients.allSatisfy(\.isDone)
+        producers.isEmpty
+            ? readers.allSatisfy { $0.isDone } : producers.allSatisfy { $0.isDone } && meter.hasReadAll
     }
 
-    /// Discards what the warm-up counted.
-    package func measure(from start: Instant) {
-        for client in clients {
-            client.measure(from: start, interval: isMeasured(client) ? timeline.latencies[0] : nil)
-        }
+    package var authenticationFailure: String? {
+        loads.lazy.compactMap { $0.cluster.authenticationFailure }.first
     }
 
-    private func isMeasured(_ client: BenchClient) -> Bool {
-        if case .producer = client { !isEndToEnd } else { true }
-    }
+    /// Lets every load act on the calls made to it.
+    package func wake() { for index in loads.indices { driver.with(index) { _, _ in } } }
 
-    /// Unlike `total`, it does not merge histograms.
-    private var counts: BenchTimeline.Counts {
-        clients.reduce(into: BenchTimeline.Counts()) { sum, client in
-            let tally = client.tally
-            sum.failed += tally.failedRecords
-            guard isMeasured(client) else { return }
-            sum.records += tally.records
-            sum.bytes += tally.bytes
-        }
-    }
-
-    /// Runs at least one turn, and continues until `limit`, an interrupt or the end of the load.
-    /// - Returns: whether the load has ended.
-    package func run(until limit: Instant) -> Bool {
+    /// Runs at least one turn, and continues until `limit`, a new interrupt or the end of the load.
+    package func run(until limit: Instant) {
+        let (interrupts, timeline) = (driver.interruptCount, meter.timeline)
+        var time: Instant
         repeat {
             driver.turn(until: min(limit, timeline.due))
-            let time = now()
-            if time >= timeline.due { timeline.endInterval(at: time, counts: counts) }
-            if driver.isInterrupted || time >= limit { return isOver }
-        } while !isOver
-        return true
-    }
-
-    /// Waits for the requests in flight, or for another interrupt.
-    package func drain(until limit: Instant) {
-        func isHome() -> Bool {
-            let sent = clients.reduce(0) {
-                if case .producer(let load) = $1 { $0 + load.tally.records } else { $0 }
-            }
-            let isSent = clients.allSatisfy { if case .producer(let load) = $0 { load.isDone } else { true } }
-            let hasLeft = clients.allSatisfy {
-                if case .worker(let load) = $0 { load.client.isClosed } else { true }
-            }
-            return isSent && hasLeft && (!isEndToEnd || counts.records >= sent)
-        }
-        let interrupts = driver.interruptCount
-        while !isHome(), now() < limit, driver.interruptCount == interrupts { driver.turn(until: limit) }
-    }
-
-    /// The sum of all tallies. In an end-to-end run, producers contribute only their failures.
-    /// - Parameter withLatency: merges the histograms, which would delay any requests in flight.
-    package func total(withLatency: Bool) -> BenchTally {
-        var sum = BenchTally()
-        for client in clients {
-            if isEndToEnd, case .producer(let load) = client {
-                for (error, count) in load.tally.errors { sum.errors[error, default: 0] += count }
-                sum.failedRecords += load.tally.failedRecords
-                continue
-            }
-            sum.add(client.tally, withLatency: withLatency)
-        }
-        return sum
+            time = now()
+            if time >= timeline.due { timeline.endInterval(at: time, counts: meter.counts) }
+        } while time < limit && driver.interruptCount == interrupts && !isOver
     }
 }

@@ -5,68 +5,71 @@ package import Vocabulary
 /// One producer of a bench that sends as the clients that people have: records are handed in one by one, gathered in a buffer, and leave
 /// in batches, one for each partition in a request to their broker. Its settings are those of Apache Kafka's Java client.
 package final class ClientLoad: ProducingLoad {
+    /// A record that the producer holds. Its id is its index in `pending`.
+    private struct Pending {
+        let due: Instant
+        let sent: Instant
+        let stream: RecordStream
+        let sequence: Int
+    }
+
     private var client: ProducerClient
-    package private(set) var tally = BenchTally()
+    private let meter: BenchMeter
     private let plan: ProducePlan
+    private let index: Int
+    /// Indexes into the plan's topics.
+    private let topics: Range<Int>
     private let values: [[UInt8]]
     private var chance: SeededGenerator
-    /// Without a rate: when each record was handed in, by its number. A ring that grows to `timesMax`.
-    private var times: [Int64] = []
-    private static let timesMax = 1 << 20
+    private var pending: [Pending] = []
+    private var freeIDs: [Int] = []
+    /// The next number in each stream, by topic and partition.
+    private var sequences: [[Int]]
     private var accepted = 0
-    private var recordsLeft = Int.max
-    private var startedAt: Instant?
-    private var measuredFrom = Instant(nanoseconds: 0)
+    private let limit: Int
+    private var schedule: SendSchedule?
+    private var isSendingNew = false
     private var stoppedAt: Instant?
     private var isFlushed = false
     /// Requests that go out one by one, a system call each, as from that client's network thread.
     private var unsent: [LinkEffect] = []
 
-    init(_ plan: ProducePlan, index: Int, values: [[UInt8]], cluster: Cluster.Settings) {
-        self.plan = plan
+    package init(_ plan: ProducePlan, index: Int, values: [[UInt8]], cluster: Cluster.Settings, meter: BenchMeter) {
+        (self.plan, self.index, self.values, self.meter) = (plan, index, values, meter)
         chance = SeededGenerator(seed: UInt64(index) + 1)
-        var settings = Producer.Settings()
-        settings.acks = plan.acks
-        settings.isIdempotent = plan.isIdempotent
-        settings.batchBytes = plan.batchBytes
-        settings.lingerMs = plan.lingerMs
-        settings.inFlightMax = plan.inFlightMax
-        settings.codec = plan.codec
-        settings.seed = UInt64(index) + 1
+        limit = plan.recordLimit(ofProducer: index)
+        let own = index % plan.topics.count
+        topics = plan.spreadsProducers ? own..<own + 1 : plan.topics.indices
+        sequences = topics.map { _ in [] }
+        var settings = plan.settings
+        (settings.seed, settings.awaitsFirstAcknowledgement) = (UInt64(index) + 1, true)
         client = ProducerClient(cluster: cluster, producer: settings)
-        self.values = values
-        for topic in plan.topics { client.follow(topic) }
-        tally = newTally
+        for topic in plan.topics[topics] { client.follow(topic) }
     }
 
-    private var newTally: BenchTally {
-        var tally = BenchTally()
-        tally.latencyKind = "acknowledgement"
-        return tally
-    }
-
-    package var unreachable: String? { client.cluster.unreachable }
-    package var authenticationFailure: String? { client.cluster.authenticationFailure }
+    package var cluster: Cluster { client.cluster }
 
     package var isReady: Bool {
-        plan.topics.allSatisfy { name in
+        plan.topics[topics].allSatisfy { name in
             guard let topic = client.cluster.view.topics[name] else { return false }
             return !topic.partitions.isEmpty && topic.partitions.allSatisfy { $0.leader != BrokerID.none }
         }
     }
 
-    package var isDone: Bool { (stoppedAt != nil || recordsLeft == 0) && due(at: stoppedAt ?? .distantFuture) == 0 && client.producer.isEmpty }
+    package var isDone: Bool { hasSentAll && pending.count == freeIDs.count }
+    package var scheduledCount: Int { accepted + (stoppedAt.map(due) ?? 0) }
+    package var unfinishedCount: Int { pending.count - freeIDs.count + (stoppedAt.map(due) ?? 0) }
+    private var hasSentAll: Bool { accepted == limit || stoppedAt.map { !isSendingNew || due(at: $0) == 0 } == true }
 
-    package func start(at now: Instant, records: Int?) {
-        startedAt = now
-        recordsLeft = records ?? .max
+    package func start(at now: Instant) {
+        let count = Double(plan.producerCount)
+        schedule = plan.recordsPerSecond.map {
+            SendSchedule(start: now, recordsPerSecond: $0 / count, phase: Double(index) / count)
+        }
+        isSendingNew = true
     }
 
-    package func measure(from now: Instant, interval: IntervalLatency?) {
-        tally = newTally
-        tally.interval = interval
-        measuredFrom = now
-    }
+    package func abandonUnsent() { isSendingNew = false }
 
     package func stop(at now: Instant) { stoppedAt = now }
 
@@ -86,6 +89,7 @@ package final class ClientLoad: ProducingLoad {
 
     package func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
         unsent += client.receive(frame, on: link, at: now)
+        collect(at: now)
         return [.wake(at: now)]
     }
 
@@ -94,79 +98,115 @@ package final class ClientLoad: ProducingLoad {
     private func proceed(_ effects: [LinkEffect], at now: Instant) -> [LinkEffect] {
         var effects = effects
         collect(at: now)
-        guard let startedAt, startedAt <= now else {
-            if let startedAt { effects.append(.wake(at: startedAt)) }
-            return effects
-        }
+        guard isSendingNew else { return effects }
         // What is ready goes out first, and answers are looked at between: that client hands records in on another thread.
         let isSending = (unsent + effects).contains { if case .send = $0 { true } else { false } }
         if !isSending {
             let before = accepted
             handIn(at: now)
-            if accepted > before { effects += client.step(.woke, at: now) + [.wake(at: now)] }
+            if client.producer.needsStep { effects += client.step(.woke, at: now) }
+            // A full buffer is tried again when responses come.
+            if accepted > before, due(at: now) > 0 { effects.append(.wake(at: now)) }
+        } else if due(at: now) > 0 {
+            effects.append(.wake(at: now))
         }
-        if stoppedAt != nil || recordsLeft == 0, !isFlushed, due(at: now) == 0 {
+        if hasSentAll, !isFlushed {
             isFlushed = true
             effects += client.flush(at: now)
         }
-        if let next = nextDue(at: now) { effects.append(.wake(at: next)) }
+        // With acks=0, sending finishes a batch.
+        collect(at: now)
+        if let schedule, !hasSentAll, due(at: now) == 0 {
+            // At a high rate, a wake for each record would keep the loop spinning. Records that linger can wait a little.
+            let earliest = Instant(nanoseconds: now.nanoseconds + (plan.settings.lingerMs > 0 ? 500_000 : 0))
+            effects.append(.wake(at: max(earliest, schedule.time(of: accepted))))
+        }
         return effects
     }
 
+    /// Appends about one batch, so that responses and other clients do not wait long.
     private func handIn(at now: Instant) {
-        let time = wallClock()
-        for _ in 0..<min(due(at: now), max(Self.recordsAtOnce, client.producer.activePartitionCount)) {
-            let key = plan.keys > 0 ? ProducePlan.key(Int.random(in: 0..<plan.keys, using: &chance)) : nil
-            var value = values[accepted % values.count]
-            if plan.stampsTimes {
-                let stamp = plan.recordsPerSecond == nil ? now : dueTime(accepted)
-                value.withUnsafeMutableBytes { $0.storeBytes(of: stamp.nanoseconds.bigEndian, as: Int64.self) }
-            }
-            let record = RecordToSend(key: key, value: value, timestamp: time)
-            let topic = plan.topics[accepted % plan.topics.count]
-            guard client.append(record, to: topic, id: accepted, at: now) == .accepted else { return }
-            if plan.recordsPerSecond == nil {
-                if times.count < Self.timesMax { times.append(0) }
-                times[accepted % Self.timesMax] = now.nanoseconds
-            }
+        let perBatch = min(plan.settings.batchBytes, 64 << 10) / (plan.bytesPerRecord + 8)
+        let count = min(due(at: now), max(16, perBatch, client.producer.activePartitionCount))
+        var record = RecordToSend(value: [], timestamp: wallClock())
+        if plan.stampsHeader {
+            record.headers = [.init(keyBytes: RecordStamp.headerKey, value: [UInt8](repeating: 0, count: RecordStamp.byteCount))]
+        }
+        var metadata: ClusterView.Topic?
+        for _ in 0..<count {
+            let own = accepted % topics.count
+            let name = plan.topics[topics.lowerBound + own]
+            if metadata == nil || topics.count > 1 { metadata = client.cluster.view.topics[name] }
+            guard let metadata, !metadata.partitions.isEmpty else { return client.cluster.refresh() }
+            if plan.keys > 0 { record.key = nextKey() }
+            let number =
+                record.key.map { partition(ofKey: $0, count: metadata.partitions.count) }
+                ?? client.producer.stickyPartition(of: name, metadata, bytes: plan.recordSize + Self.recordOverhead)
+            record.partition = number
+            while sequences[own].count <= number { sequences[own].append(0) }
+            let entry = Pending(
+                due: schedule?.time(of: accepted) ?? now, sent: now,
+                stream: RecordStream(producer: index, topic: topics.lowerBound + own, partition: number), sequence: sequences[own][Int(number)])
+            fill(&record, for: entry)
+            guard client.append(record, to: name, id: freeIDs.last ?? pending.count, at: now) == .accepted else { return }
+            if let id = freeIDs.popLast() { pending[id] = entry } else { pending.append(entry) }
+            sequences[own][Int(number)] += 1
             accepted += 1
-            recordsLeft -= 1
         }
     }
 
-    private static let recordsAtOnce = 16
+    /// What `Producer` allows for a record besides its key and value.
+    private static let recordOverhead = 70
 
-    private func dueTime(_ number: Int) -> Instant {
-        Instant(nanoseconds: startedAt!.nanoseconds + Int64(Double(number) * 1e9 / plan.recordsPerSecond!))
+    private func nextKey() -> [UInt8] {
+        var key = ProducePlan.key(plan.cyclesKeys ? accepted % plan.keys : Int.random(in: 0..<plan.keys, using: &chance))
+        key.removeFirst(ProducePlan.keyDigits - plan.keyLength)
+        return key
+    }
+
+    private func fill(_ record: inout RecordToSend, for entry: Pending) {
+        let value = values[(accepted + index) % values.count]
+        guard plan.stampsTimes else { return record.value = value }
+        let stamp = meter.stamp(entry.sequence, of: entry.stream, due: entry.due)
+        // Reuses the previous record's memory.
+        record.value?.removeAll(keepingCapacity: true)
+        record.value?.append(contentsOf: value)
+        if plan.stampsHeader {
+            record.headers[0].value?.withUnsafeMutableBytes { stamp.write(to: $0, at: 0) }
+        } else {
+            record.value?.withUnsafeMutableBytes { stamp.write(to: $0, at: 0) }
+        }
     }
 
     /// How many records may be handed in now; as many as the buffer takes where there is no rate.
     private func due(at now: Instant) -> Int {
-        guard let startedAt else { return 0 }
-        guard let rate = plan.recordsPerSecond else { return stoppedAt == nil ? min(recordsLeft, Self.timesMax / 2) : 0 }
-        let elapsed = Double(min(now, stoppedAt ?? .distantFuture) - startedAt) / 1e9
-        return min(max(0, Int(elapsed * rate) + 1 - accepted), recordsLeft)
-    }
-
-    private func nextDue(at now: Instant) -> Instant? {
-        guard plan.recordsPerSecond != nil, recordsLeft > 0, stoppedAt == nil else { return nil }
-        // A buffer that is full is tried again when answers come.
-        return due(at: now) > 0 ? nil : dueTime(accepted)
+        guard let schedule else { return stoppedAt == nil ? limit - accepted : 0 }
+        return max(0, min(schedule.count(dueBy: min(now, stoppedAt ?? meter.scheduleEnd)), limit) - accepted)
     }
 
     private func collect(at now: Instant) {
         for report in client.takeReports() {
-            tally.requests += 1
-            if let error = report.error {
-                tally.failed("\(error)", records: report.ids.count)
-                continue
-            }
-            tally.records += report.ids.count
-            tally.bytes += report.ids.count * plan.bytesPerRecord
-            for id in report.ids {
-                let start = plan.recordsPerSecond == nil ? times[id % Self.timesMax] : dueTime(id).nanoseconds
-                if start >= measuredFrom.nanoseconds { tally.took(now.nanoseconds - start) }
-            }
+            meter.produced.requests += 1
+            if let error = report.error { meter.didFail(report.ids.count, "\(error)") } else { acknowledge(report, at: now) }
+            freeIDs += report.ids
+        }
+    }
+
+    private func acknowledge(_ report: Producer.Report, at now: Instant) {
+        let (ids, base) = (report.ids, Int(report.baseOffset.value))
+        meter.didAcknowledge(ids.count, bytes: ids.count * plan.bytesPerRecord)
+        var at = 0
+        while at < ids.count {
+            // Consecutive records that were sent together, and due within 10 µs, are counted in one step.
+            let first = pending[ids[at]]
+            var count = 1
+            while at + count < ids.count, case let next = pending[ids[at + count]], next.sent == first.sent,
+                next.due - first.due < 10_000, next.sequence == first.sequence + count
+            { count += 1 }
+            at += count
+            meter.timeAcknowledgement(due: first.due, sent: first.sent, count: count, at: now)
+            guard plan.stampsTimes else { continue }
+            meter.acknowledged.add(first.sequence..<first.sequence + count, of: first.stream, lastOffset: base < 0 ? .max : base &+ at &- 1)
         }
     }
 }

@@ -11,24 +11,23 @@ package struct ConsumePlan {
     package var minBytes: Int32 = 1
     package var maxWaitMs: Int32 = 500
     package var verifies = false
-    /// Values begin with the time they were due.
-    package var readsTimes = false
     /// At a partition's end its reading begins anew.
     package var rewinds = false
+    /// Reads the records of the run's own producers, and measures their latency.
     package var startsAtEnd = false
 
     package init() {}
 }
 
 /// One consumer of a bench: one Fetch in flight to each broker; batches are counted where they lie and not copied.
-package final class ConsumeLoad: ClientMachine {
+package final class ConsumeLoad: Load {
     private struct Lane {
         var start: Offset = -1; var end: Offset = -1; var position: Offset = -1; var isDone = false
     }
     private struct Flight { let broker: BrokerID; let timestamp: Int64?; let sentAt: Instant }
 
-    private(set) var cluster: Cluster
-    var tally = BenchTally()
+    package private(set) var cluster: Cluster
+    private let meter: BenchMeter
     private let plan: ConsumePlan
     private let places: [TopicPartition]
     private var lanes: [TopicPartition: Lane] = [:]
@@ -38,31 +37,24 @@ package final class ConsumeLoad: ClientMachine {
     private var hasAsked = false
     private var isStarted = false
     private var isStopped = false
-    private var measuredFrom = Instant(nanoseconds: 0)
-    private var pausedUntil = Instant(nanoseconds: 0)
+    /// The brokers that are left alone after an error.
+    private var pauses: [BrokerID: Instant] = [:]
 
     @_optimize(none)
-    package init(_ plan: ConsumePlan, places: [TopicPartition], cluster settings: Cluster.Settings) {
+    package init(_ plan: ConsumePlan, places: [TopicPartition], cluster settings: Cluster.Settings, meter: BenchMeter) {
         self.plan = plan
         self.places = places
         cluster = Cluster(settings)
         for place in places { lanes[place] = Lane() }
         cluster.follow(Set(places.map(\.topic)).sorted())
-        tally.latencyKind = latencyKind
+        self.meter = meter
     }
 
-    private var latencyKind: String { plan.readsTimes ? "end to end" : "fetch" }
-    var isReady: Bool { lanes.values.allSatisfy { $0.start.value >= 0 && $0.end.value >= 0 } }
-    var isDone: Bool { isStopped || lanes.values.allSatisfy(\.isDone) }
+    package var isReady: Bool { lanes.values.allSatisfy { $0.start.value >= 0 && $0.end.value >= 0 } }
+    package var isDone: Bool { isStopped ? plan.startsAtEnd || flights.isEmpty : meter.readsLeft <= 0 || lanes.values.allSatisfy(\.isDone) }
 
-    func start() { isStarted = true }
-    func stop() { isStopped = true }
-    func measure(from now: Instant, interval: IntervalLatency?) {
-        tally = BenchTally()
-        tally.interval = interval
-        tally.latencyKind = latencyKind
-        measuredFrom = now
-    }
+    package func start(at now: Instant) { isStarted = true }
+    package func stop(at now: Instant) { isStopped = true }
 
     package func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
         cluster.step(event, at: now)
@@ -83,26 +75,27 @@ package final class ConsumeLoad: ClientMachine {
             guard let flight = flights.removeValue(forKey: failure.token) else { continue }
             failed("\(failure.error)", flight, at: now)
         }
-        if !isReady { lookUp(at: now) } else if isStarted, !isDone, pausedUntil <= now { fetch(at: now) }
+        if !pauses.isEmpty { pauses = pauses.filter { $0.value > now } }
+        if !isReady { lookUp(at: now) } else if isStarted, !isStopped, meter.readsLeft > 0 { fetch(at: now) }
         var effects = cluster.takeEffects(at: now)
-        if pausedUntil > now { effects.append(.wake(at: pausedUntil)) }
+        if let end = pauses.values.min() { effects.append(.wake(at: end)) }
         return effects
     }
 
     private func failed(_ error: String, _ flight: Flight, at now: Instant) {
-        tally.failed(error, records: 0)
+        meter.consumed.failed(error, records: 0)
         sessions[flight.broker] = nil
-        pausedUntil = now.adding(milliseconds: 100)
+        pauses[flight.broker] = now.adding(milliseconds: 100)
         if flight.timestamp != nil { hasAsked = false }
         cluster.refresh()
     }
 
-    private func leaders() -> [BrokerID: [TopicPartition]]? {
+    private func leaders() -> [BrokerID: [TopicPartition]] {
         var byLeader: [BrokerID: [TopicPartition]] = [:]
         for place in places {
-            guard let leader = cluster.view[place]?.leader, leader != .none else { return nil }
-            byLeader[leader, default: []].append(place)
+            byLeader[cluster.view[place]?.leader ?? BrokerID.none, default: []].append(place)
         }
+        if byLeader[BrokerID.none] != nil { cluster.refresh() }
         return byLeader
     }
 
@@ -110,7 +103,7 @@ package final class ConsumeLoad: ClientMachine {
 
     @_optimize(none)
     private func lookUp(at now: Instant) {
-        guard !hasAsked, pausedUntil <= now, let leaders = leaders() else { return }
+        guard !hasAsked, pauses.isEmpty, case let leaders = leaders(), leaders[BrokerID.none] == nil else { return }
         hasAsked = true
         for leader in leaders.keys.sorted() {
             for timestamp in [Int64(-2), -1] {
@@ -132,6 +125,15 @@ package final class ConsumeLoad: ClientMachine {
                     failed(ErrorCode.of(part.errorCode).name, flight, at: now)
                     continue
                 }
+                if var lane = lanes[place], lane.position.value >= 0 {
+                    guard flight.timestamp == -2, lane.start.value < 0 else { continue }
+                    lane.start = Offset(part.offset)
+                    if lane.position >= lane.start { failed(ErrorCode.offsetOutOfRange.name, flight, at: now) }
+                    lane.position = max(lane.position, lane.start)
+                    lane.isDone = !plan.startsAtEnd && lane.start >= lane.end
+                    lanes[place] = lane
+                    continue
+                }
                 if flight.timestamp == -2 {
                     lanes[place]?.start = Offset(part.offset)
                 } else {
@@ -147,9 +149,9 @@ package final class ConsumeLoad: ClientMachine {
     // MARK: Fetching
 
     private func fetch(at now: Instant) {
-        guard let leaders = leaders() else { return cluster.refresh() }
+        let leaders = leaders()
         let busy = Set(flights.values.map(\.broker))
-        for leader in leaders.keys.sorted() where !busy.contains(leader) {
+        for leader in leaders.keys.sorted() where leader != .none && !busy.contains(leader) && pauses[leader] == nil {
             let wanted = leaders[leader]!.filter { !lanes[$0]!.isDone }
             if !wanted.isEmpty { fetch(wanted, leader, at: now) }
         }
@@ -171,7 +173,7 @@ package final class ConsumeLoad: ClientMachine {
         sessions[leader] = session
         lastToken += 1
         flights[lastToken] = Flight(broker: leader, timestamp: nil, sentAt: now)
-        tally.requests += 1
+        meter.consumed.requests += 1
         let byName = wishes.values.contains { $0.topicID == .zero }
         cluster.send(
             MessageCall(request, versionMax: byName ? 12 : 17), to: .broker(leader), token: lastToken, at: now
@@ -185,14 +187,15 @@ package final class ConsumeLoad: ClientMachine {
                 found(try ListOffsetsResponse(frame, &at, version: reply.version), flight, at: now)
                 return
             }
+            // An error in one partition leaves the session valid.
+            var session = sessions[flight.broker] ?? FetchSession()
             let head = try walkFetchResponse(frame, &at, version: reply.version) { part in
                 take(part, frame, named: reply.version < 13, flight, at: now)
             }
-            var session = sessions[flight.broker] ?? FetchSession()
             let isGood = session.answered(head)
             sessions[flight.broker] = session
             if !isGood, head.error != .fetchSessionIdNotFound { failed(head.error.name, flight, at: now) }
-            if !plan.readsTimes, flight.sentAt >= measuredFrom { tally.took(now - flight.sentAt) }
+            if !plan.startsAtEnd, flight.sentAt >= meter.measuredFrom { meter.consumed.took(now - flight.sentAt) }
         } catch {
             failed("malformed response", flight, at: now)
         }
@@ -204,17 +207,22 @@ package final class ConsumeLoad: ClientMachine {
         let name = named ? part.topic : cluster.view.name(of: part.topicID) ?? ""
         let place = TopicPartition(topic: name, partition: part.index)
         guard var lane = lanes[place], !lane.isDone else { return }
+        if part.error == .offsetOutOfRange {
+            // Retention may have moved the start, so it is looked up again.
+            (lanes[place]!.start, hasAsked) = (-1, false)
+            return
+        }
         guard part.error == .none else { return failed(part.error.name, flight, at: now) }
         var at = part.records.lowerBound
-        while at < part.records.upperBound, let header = try? BatchHeader(frame, at: at),
+        while meter.readsLeft > 0, at < part.records.upperBound, let header = try? BatchHeader(frame, at: at),
             at + header.sizeInBytes <= part.records.upperBound
         {
             let batch = frame.extracting(at..<at + header.sizeInBytes)
             at += header.sizeInBytes
             if plan.verifies, !batchChecksumHolds(batch, header: header) {
-                tally.failed("bad checksum", records: Int(header.recordCount))
+                meter.consumed.failed("bad checksum", records: Int(header.recordCount))
             }
-            count(batch, header, at: now)
+            if !header.isControl { count(batch, header, at: now) }
             lane.position = max(lane.position, Offset(header.nextOffset))
         }
         if !plan.startsAtEnd, lane.position >= lane.end {
@@ -225,29 +233,31 @@ package final class ConsumeLoad: ClientMachine {
 
     /// Bytes of a compressed batch are counted as they came: nobody asked to see what is inside.
     private func count(_ batch: RawSpan, _ header: BatchHeader, at now: Instant) {
-        tally.records += Int(header.recordCount)
-        tally.batchBytes += header.sizeInBytes
-        tally.bytes += header.sizeInBytes - BatchHeader.byteCount
-        guard plan.readsTimes else { return }
-        if header.codec == .none {
-            readTimes(batch.extracting(BatchHeader.byteCount..<batch.byteCount), header, at: now)
-        } else if let payload = try? decompressedPayload(of: batch, header: header, limit: 1 << 28) {
-            readTimes(payload.span.bytes, header, at: now)
+        meter.consumed.batchBytes += header.sizeInBytes
+        var count = Int(header.recordCount)
+        if !plan.startsAtEnd {
+            meter.consumed.records += count
+            meter.readsLeft -= count
+        } else if header.codec == .none {
+            count = readStamps(batch.extracting(BatchHeader.byteCount..<batch.byteCount), header, at: now)
+        } else {
+            let payload = (try? decompressedPayload(of: batch, header: header, limit: 1 << 28)) ?? []
+            count = readStamps(payload.span.bytes, header, at: now)
         }
+        meter.consumed.bytes += (header.sizeInBytes - BatchHeader.byteCount) * count / max(1, Int(header.recordCount))
     }
 
-    private func readTimes(_ payload: RawSpan, _ header: BatchHeader, at now: Instant) {
-        var at = 0
+    /// - Returns: the number of new records of this run.
+    private func readStamps(_ payload: RawSpan, _ header: BatchHeader, at now: Instant) -> Int {
+        var (at, count) = (0, 0)
         for _ in 0..<header.recordCount {
             guard let record = try? readRecord(payload, &at) else {
-                return tally.failed("unreadable record", records: 1)
+                meter.consumed.failed("unreadable record", records: 0)
+                break
             }
-            guard let value = record.value, value.count >= 8 else { continue }
-            let stamp = Int64(
-                bigEndian: payload.unsafeLoadUnaligned(fromByteOffset: value.lowerBound, as: Int64.self))
-            // Records of other origin carry other bytes there.
-            guard stamp >= measuredFrom.nanoseconds, stamp <= now.nanoseconds else { continue }
-            tally.took(now.nanoseconds - stamp)
+            let offset = header.baseOffset &+ Int64(record.offsetDelta)
+            if meter.didRead(record, in: payload, offset: offset, subscription: 0, at: now) { count += 1 }
         }
+        return count
     }
 }

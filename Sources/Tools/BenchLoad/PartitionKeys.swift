@@ -10,7 +10,7 @@ final class PartitionKeys {
 
     init(keyCount: Int) { self.keyCount = min(keyCount, Self.keysMax) }
 
-    /// Key numbers by partition. A partition to which no key hashes gets key 0.
+    /// Key numbers by partition.
     func numbers(partitionCount: Int) -> [[Int]] {
         if let known = byPartitionCount[partitionCount] { return known }
         var numbers = [[Int]](repeating: [], count: partitionCount)
@@ -19,7 +19,6 @@ final class PartitionKeys {
             ProducePlan.setKey(number, in: &key, at: 0)
             numbers[Int(partition(ofKey: key, count: partitionCount))].append(number)
         }
-        for index in numbers.indices where numbers[index].isEmpty { numbers[index] = [0] }
         byPartitionCount[partitionCount] = numbers
         return numbers
     }

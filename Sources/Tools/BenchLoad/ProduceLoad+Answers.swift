@@ -11,7 +11,8 @@ extension ProduceLoad {
             if reply.token == Self.identityToken {
                 let response = try InitProducerIdResponse(frame, &at, version: reply.version)
                 if response.errorCode == 0 {
-                    identity = .given(id: response.producerId, epoch: response.producerEpoch)
+                    identity = .given(id: response.producerId)
+                    for index in targets.indices { (targets[index].epoch, targets[index].sequence) = (response.producerEpoch, 0) }
                 } else {
                     failed(reply.token, ErrorCode.of(response.errorCode).name, at: now)
                 }
@@ -21,7 +22,7 @@ extension ProduceLoad {
             let part = response.responses.first?.partitionResponses.first
             let code = ErrorCode.of(part?.errorCode ?? -1)
             if code == .none, let flight = land(reply.token) {
-                delivered(flight, at: now)
+                delivered(flight, baseOffset: Int(part?.baseOffset ?? -1), at: now)
             } else {
                 if code.asksForMetadata { cluster.refresh() }
                 failed(reply.token, code.name, at: now)
@@ -37,45 +38,40 @@ extension ProduceLoad {
         return flight
     }
 
-    func delivered(_ flight: Flight, at now: Instant) {
-        tally.records += flight.count
-        tally.bytes += flight.count * plan.bytesPerRecord
-        tally.batchBytes += flight.batchBytes
-        if lanes[flight.lane].interval == 0 {
-            if flight.sentAt >= measuredFrom { tally.took(now - flight.sentAt, count: flight.count) }
-            return
+    func delivered(_ flight: Flight, baseOffset: Int, at now: Instant) {
+        meter.didAcknowledge(flight.count, bytes: flight.count * plan.bytesPerRecord)
+        meter.produced.batchBytes += flight.batchBytes
+        if plan.stampsTimes {
+            meter.acknowledged.add(
+                flight.firstInStream..<flight.firstInStream + flight.count, of: targets[flight.target].stream,
+                lastOffset: baseOffset < 0 ? .max : baseOffset &+ flight.count &- 1)
         }
         // Records of a batch were due one after the other; 32 steps are fine enough.
-        let step = max(1, flight.count / 32)
+        let schedule = lanes[flight.lane].schedule
+        let step = schedule == nil ? flight.count : max(1, flight.count / 32)
         for index in stride(from: 0, to: flight.count, by: step) {
-            let due = due(flight.lane, flight.first + index)
-            if due >= measuredFrom { tally.took(now - due, count: min(step, flight.count - index)) }
+            let due = schedule?.time(of: flight.first + index) ?? flight.sentAt
+            meter.timeAcknowledgement(due: due, sent: flight.sentAt, count: min(step, flight.count - index), at: now)
         }
     }
 
     func failed(_ token: Int, _ error: String, at now: Instant) {
-        pausedUntil = now.adding(milliseconds: 100)
         if token == Self.identityToken {
-            identity = .none
-            tally.failed(error, records: 0)
-            return
+            (identity, pauses[BrokerID.none]) = (.none, now.adding(milliseconds: 100))
+            return meter.didFail(0, error)
         }
         guard let flight = land(token) else { return }
+        pauses[flight.broker] = now.adding(milliseconds: 100)
         cluster.refresh()
-        tally.failed(error, records: flight.count)
-        isRenewing = plan.isIdempotent  // The sequence has a gap now.
+        meter.didFail(flight.count, error)
+        // The sequence has a gap now. A new epoch restarts it in this partition alone (KIP-360).
+        guard case .given = identity, flight.epoch == targets[flight.target].epoch else { return }
+        guard flight.epoch < .max - 1 else { return identity = .none }
+        (targets[flight.target].epoch, targets[flight.target].sequence) = (flight.epoch + 1, 0)
     }
 
     func identify(at now: Instant) {
-        guard plan.isIdempotent else { return }
-        if isRenewing {
-            pausedUntil = max(pausedUntil, now.adding(milliseconds: 10))
-            guard flights.isEmpty else { return }
-            isRenewing = false
-            identity = .none
-            sequences = [:]
-        }
-        guard case .none = identity, pausedUntil <= now || startedAt == nil else { return }
+        guard plan.settings.isIdempotent, case .none = identity, pauses[BrokerID.none] == nil else { return }
         identity = .asking
         var request = InitProducerIdRequest()
         request.transactionalId = nil

@@ -7,95 +7,99 @@ package final class ProduceLoad: ProducingLoad {
     /// Records that go one way: without keys one lane that takes the partitions in turn, a batch each; with keys a lane
     /// for each partition, as a key's records must all go there.
     struct Lane {
-        let places: [TopicPartition]
+        /// Indexes into `targets`.
+        let targets: Range<Int>
         var turn = 0
         var keys: [Int] = []
         var template = 0
         var sent = 0
-        /// Nanoseconds between two records; 0: as fast as possible.
-        let interval: Double
-        let offset: Double
+        /// nil: as fast as possible.
+        var schedule: SendSchedule?
+    }
+    struct Target {
+        let place: TopicPartition
+        let stream: RecordStream
+        var sent = 0
+        var epoch: Int16 = 0
+        var sequence: Int32 = 0
     }
     struct Flight {
         let broker: BrokerID
-        let place: TopicPartition
+        let target: Int
+        let epoch: Int16
+        let firstInStream: Int
         let lane: Int
         let first: Int
         let count: Int
         let batchBytes: Int
         let sentAt: Instant
     }
-    enum Identity { case none, asking, given(id: Int64, epoch: Int16) }
+    enum Identity { case none, asking, given(id: Int64) }
 
-    var cluster: Cluster
-    package var tally = BenchTally()
+    package internal(set) var cluster: Cluster
+    let meter: BenchMeter
+    private let index: Int
     let plan: ProducePlan
     private var chance: SeededGenerator
-    private var templates: [BatchTemplate]
+    private let templates: [BatchTemplate]
     private let keys: PartitionKeys
     var lanes: [Lane] = []
     var flights: [Int: Flight] = [:]
     var inFlight: [BrokerID: Int] = [:]
     private var lastToken = 0
     private var firstLane = 0
-    var startedAt: Instant?
-    var measuredFrom = Instant(nanoseconds: 0)
+    private var startedAt: Instant?
     private var stoppedAt: Instant?
-    var pausedUntil = Instant(nanoseconds: 0)
-    private var recordsLeft = Int.max
+    private var isAbandoned = false
+    /// The brokers that are left alone after an error. `none` stands for the request for a producer id.
+    var pauses: [BrokerID: Instant] = [:]
+    private var recordsLeft: Int
     var identity = Identity.none
-    var isRenewing = false
-    var sequences: [TopicPartition: Int32] = [:]
+    var targets: [Target] = []
     static let identityToken = 0
 
-    init(_ plan: ProducePlan, index: Int, templates: [BatchTemplate], keys: PartitionKeys, cluster settings: Cluster.Settings) {
+    init(_ plan: ProducePlan, index: Int, templates: [BatchTemplate], keys: PartitionKeys, cluster settings: Cluster.Settings, meter: BenchMeter) {
+        (self.meter, self.index, recordsLeft) = (meter, index, plan.recordLimit(ofProducer: index))
         self.plan = plan
         self.templates = templates
         self.keys = keys
         cluster = Cluster(settings)
         chance = SeededGenerator(seed: UInt64(index) + 1)
         cluster.follow(plan.topics)
-        tally = newTally
     }
-
-    private var newTally: BenchTally {
-        var tally = BenchTally()
-        tally.isAcknowledged = plan.acks != 0
-        tally.latencyKind = plan.acks == 0 ? "sending" : "acknowledgement"
-        return tally
-    }
-
-    package var unreachable: String? { cluster.unreachable }
-    package var authenticationFailure: String? { cluster.authenticationFailure }
 
     package var isReady: Bool {
         guard !lanes.isEmpty else { return false }
-        if plan.isIdempotent, case .given = identity { return true }
-        return !plan.isIdempotent
+        if plan.settings.isIdempotent, case .given = identity { return true }
+        return !plan.settings.isIdempotent
     }
-    package var isDone: Bool {
-        flights.isEmpty
-            && (recordsLeft == 0
-                || lanes.indices.allSatisfy { ready($0, at: stoppedAt ?? .distantFuture) == 0 })
-            && (recordsLeft == 0 || stoppedAt != nil)
+    package var isDone: Bool { flights.isEmpty && (recordsLeft == 0 || isAbandoned || stoppedAt != nil && unsentCount == 0) }
+    package var scheduledCount: Int { lanes.reduce(unsentCount) { $0 + $1.sent } }
+    package var unfinishedCount: Int { flights.values.reduce(unsentCount) { $0 + $1.count } }
+
+    private var unsentCount: Int {
+        guard let stoppedAt else { return 0 }
+        return min(recordsLeft, lanes.reduce(0) { $0 + max(0, ($1.schedule?.count(dueBy: stoppedAt) ?? 0) - $1.sent) })
     }
 
-    package func start(at now: Instant, records: Int?) {
+    package func start(at now: Instant) {
         startedAt = now
-        recordsLeft = records ?? .max
+        guard let rate = plan.recordsPerSecond else { return }
+        let count = Double(plan.producerCount * lanes.count)
+        for lane in lanes.indices {
+            // The producers take turns, and start at different partitions, so that they cause no bursts.
+            let turn = (lane + index) % lanes.count * plan.producerCount + index
+            lanes[lane].schedule = SendSchedule(start: now, recordsPerSecond: rate / count, phase: Double(turn) / count)
+        }
     }
 
-    package func measure(from now: Instant, interval: IntervalLatency?) {
-        tally = newTally
-        tally.interval = interval
-        measuredFrom = now
-    }
+    package func abandonUnsent() { isAbandoned = true }
 
     package func stop(at now: Instant) { stoppedAt = now }
 
     package func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
         // Where nothing is acknowledged this is all that is ever heard of a refusal.
-        if plan.acks == 0, startedAt != nil, case .closed(_, let reason) = event { tally.failed(reason, records: 0) }
+        if plan.settings.acks == 0, startedAt != nil, case .closed(_, let reason) = event { meter.produced.failed(reason, records: 0) }
         cluster.step(event, at: now)
         return advance(at: now)
     }
@@ -107,10 +111,12 @@ package final class ProduceLoad: ProducingLoad {
 
     private func advance(at now: Instant) -> [LinkEffect] {
         for failure in cluster.takeFailures() { failed(failure.token, "\(failure.error)", at: now) }
+        if !pauses.isEmpty { pauses = pauses.filter { $0.value > now } }
         if lanes.isEmpty { makeLanes() }
         if !lanes.isEmpty { identify(at: now) }
-        if startedAt != nil, isReady, pausedUntil <= now { pump(at: now) }
+        if startedAt != nil, isReady, !isAbandoned { pump(at: now) }
         var effects = cluster.takeEffects(at: now)
+        if let end = pauses.values.min() { effects.append(.wake(at: end)) }
         if let due = nextDue(at: now) { effects.append(.wake(at: due)) }
         return effects
     }
@@ -119,60 +125,44 @@ package final class ProduceLoad: ProducingLoad {
 
     @_optimize(none)
     private func makeLanes() {
-        let places = plan.topics.flatMap { name in
-            (cluster.view.topics[name]?.partitions ?? []).indices.map {
-                TopicPartition(topic: name, partition: Int32($0))
+        let found = plan.topics.enumerated().flatMap { topic, name in
+            cluster.view.partitions(of: name).map {
+                Target(place: $0, stream: RecordStream(producer: index, topic: topic, partition: $0.partition))
             }
         }
         let known = plan.topics.allSatisfy { cluster.view.topics[$0]?.partitions.isEmpty == false }
-        guard known, places.allSatisfy({ cluster.view[$0]?.leader != BrokerID.none }) else { return }
-        let interval = plan.recordsPerSecond.map { 1e9 / $0 } ?? 0
+        guard known, found.allSatisfy({ cluster.view[$0.place]?.leader != BrokerID.none }) else { return cluster.refresh() }
+        targets = found
         if plan.keys == 0 {
-            let turn = Int.random(in: 0..<places.count, using: &chance)
-            lanes = [Lane(places: places, turn: turn, interval: interval, offset: 0)]
+            lanes = [Lane(targets: found.indices, turn: Int.random(in: found.indices, using: &chance))]
             return
         }
-        for (index, place) in places.enumerated() {
-            let count = cluster.view.topics[place.topic]!.partitions.count
-            lanes.append(
-                Lane(
-                    places: [place],
-                    keys: keys.numbers(partitionCount: count)[Int(place.partition)],
-                    interval: interval * Double(places.count), offset: interval * Double(index)))
+        for (index, target) in found.enumerated() {
+            let count = cluster.view.topics[target.place.topic]!.partitions.count
+            let numbers = keys.numbers(partitionCount: count)[Int(target.place.partition)]
+            if !numbers.isEmpty { lanes.append(Lane(targets: index..<index + 1, keys: numbers)) }
         }
-    }
-
-    func due(_ lane: Int, _ index: Int) -> Instant {
-        let start = startedAt?.nanoseconds ?? 0
-        return Instant(nanoseconds: start + Int64(lanes[lane].offset + lanes[lane].interval * Double(index)))
     }
 
     /// How many records of a lane make a batch now; 0: none yet.
     private func ready(_ lane: Int, at now: Instant) -> Int {
         let full = templates[0].recordCount
-        if lanes[lane].interval == 0 {
+        guard let schedule = lanes[lane].schedule else {
             return stoppedAt != nil ? 0 : templates[0].fitting(min(recordsLeft, full))
         }
-        let end = min(now, stoppedAt ?? .distantFuture)
-        let elapsed = Double(end.nanoseconds - (startedAt?.nanoseconds ?? 0)) - lanes[lane].offset
-        guard elapsed >= 0 else { return 0 }
-        let waiting = min(Int(elapsed / lanes[lane].interval) + 1 - lanes[lane].sent, recordsLeft)
+        let waiting = min(schedule.count(dueBy: min(now, stoppedAt ?? meter.scheduleEnd)) - lanes[lane].sent, recordsLeft)
         if waiting >= full { return full }
-        let isOld = waiting > 0 && now - due(lane, lanes[lane].sent) >= plan.lingerMs * 1_000_000
+        let isOld = waiting > 0 && now - schedule.time(of: lanes[lane].sent) >= plan.settings.lingerMs * 1_000_000
         let isLast = waiting > 0 && (waiting == recordsLeft || stoppedAt != nil)
         return isOld || isLast ? templates[0].fitting(waiting) : 0
     }
 
+    /// A lane that is overdue waits for its own broker, and does not hold up the others.
     private func nextDue(at now: Instant) -> Instant? {
-        guard startedAt != nil, recordsLeft > 0 else { return nil }
-        // Also without a producer id, which is requested after the pause.
-        if pausedUntil > now { return pausedUntil }
-        guard isReady, plan.recordsPerSecond != nil, flights.count < plan.inFlightMax else { return nil }
-        return lanes.indices.map { lane in
-            let full = templates[0].recordCount
-            return min(
-                due(lane, lanes[lane].sent).adding(milliseconds: plan.lingerMs),
-                due(lane, lanes[lane].sent + full - 1))
+        guard plan.recordsPerSecond != nil, stoppedAt == nil, recordsLeft > 0 else { return nil }
+        let full = templates[0].recordCount
+        return lanes.compactMap { lane in
+            lane.schedule.map { min($0.time(of: lane.sent).adding(milliseconds: plan.settings.lingerMs), $0.time(of: lane.sent + full - 1)) }
         }.filter { $0 > now }.min()
     }
 
@@ -184,7 +174,7 @@ package final class ProduceLoad: ProducingLoad {
             firstLane = (firstLane + 1) % lanes.count
             let count = ready(firstLane, at: now)
             if count > 0, let place = freePlace(firstLane) {
-                send(firstLane, place.place, to: place.leader, count, at: now)
+                send(firstLane, place.target, to: place.leader, count, at: now)
                 idle = 0
             } else {
                 idle += 1
@@ -193,52 +183,50 @@ package final class ProduceLoad: ProducingLoad {
     }
 
     /// The next partition in turn whose broker takes one more request.
-    private func freePlace(_ lane: Int) -> (place: TopicPartition, leader: BrokerID)? {
-        let places = lanes[lane].places
-        for step in places.indices {
-            let at = (lanes[lane].turn + step) % places.count
-            guard let leader = cluster.view[places[at]]?.leader, leader != .none,
-                inFlight[leader, default: 0] < plan.inFlightMax
-            else { continue }
-            lanes[lane].turn = (at + 1) % places.count
-            return (places[at], leader)
+    private func freePlace(_ lane: Int) -> (target: Int, leader: BrokerID)? {
+        let range = lanes[lane].targets
+        for step in 0..<range.count {
+            let at = (lanes[lane].turn + step) % range.count
+            guard let leader = cluster.view[targets[range.lowerBound + at].place]?.leader, leader != .none else {
+                cluster.refresh()
+                continue
+            }
+            guard inFlight[leader, default: 0] < plan.settings.inFlightMax, pauses[leader] == nil else { continue }
+            lanes[lane].turn = (at + 1) % range.count
+            return (range.lowerBound + at, leader)
         }
         return nil
     }
 
-    private func send(
-        _ lane: Int, _ place: TopicPartition, to leader: BrokerID, _ count: Int, at now: Instant
-    ) {
-        let first = lanes[lane].sent
-        let (start, offset, interval) = (startedAt!.nanoseconds, lanes[lane].offset, lanes[lane].interval)
+    private func send(_ lane: Int, _ targetIndex: Int, to leader: BrokerID, _ count: Int, at now: Instant) {
+        let (first, schedule, target) = (lanes[lane].sent, lanes[lane].schedule, targets[targetIndex])
+        let place = target.place
         var marks = BatchTemplate.Marks(time: wallClock())
-        if case .given(let id, let epoch) = identity {
-            marks.producerID = id
-            marks.producerEpoch = epoch
-            marks.sequence = sequences[place, default: 0]
-            sequences[place] = BatchPatch.advance(marks.sequence, by: Int32(count))
+        if case .given(let id) = identity {
+            (marks.producerID, marks.producerEpoch, marks.sequence) = (id, target.epoch, target.sequence)
+            targets[targetIndex].sequence = BatchPatch.advance(marks.sequence, by: Int32(count))
         }
         let batch = templates[lanes[lane].template].batch(count, marks, lane: lane, keys: lanes[lane].keys, using: &chance) { index in
-            interval == 0
-                ? now : Instant(nanoseconds: start + Int64(offset + interval * Double(first + index)))
+            meter.stamp(target.sent + index, of: target.stream, due: schedule?.time(of: first + index) ?? now)
         }
+        targets[targetIndex].sent += count
         lanes[lane].template = (lanes[lane].template + 1) % templates.count
         lanes[lane].sent += count
         recordsLeft -= count
         lastToken += 1
         let flight = Flight(
-            broker: leader, place: place, lane: lane, first: first, count: count, batchBytes: batch.count,
-            sentAt: now)
+            broker: leader, target: targetIndex, epoch: target.epoch, firstInStream: target.sent, lane: lane, first: first,
+            count: count, batchBytes: batch.count, sentAt: now)
         let call = ProduceCall(
-            acks: plan.acks, timeoutMs: 30_000,
+            acks: plan.settings.acks, timeoutMs: 30_000,
             topics: [
                 .init(
                     name: place.topic, id: cluster.view.topics[place.topic]?.id ?? .zero,
                     parts: [.init(index: place.partition, records: batch)])
             ])
-        tally.requests += 1
-        if plan.acks == 0 {
-            delivered(flight, at: now)
+        meter.produced.requests += 1
+        if plan.settings.acks == 0 {
+            delivered(flight, baseOffset: -1, at: now)
         } else {
             flights[lastToken] = flight
             inFlight[leader, default: 0] += 1

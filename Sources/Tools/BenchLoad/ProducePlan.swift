@@ -1,31 +1,42 @@
 package import Client
-package import Records
+import Records
 import Vocabulary
 
 /// What every producer of a run does.
 package struct ProducePlan {
-    let topics: [String]
-    let payload: PayloadKind
+    package var topics: [String] = []
+    package var payload = PayloadKind.random
     package var recordSize = 1024
-    package var acks: Int16 = -1
-    package var isIdempotent = false
-    package var batchBytes = 256 * 1024
-    package var lingerMs: Int64 = 5
-    package var inFlightMax = 5
-    package var codec = Codec.none
+    package var settings = Producer.Settings()
     package var keys = 0
+    package var keyLength = ProducePlan.keyDigits
+    /// Takes the keys in turn, and not at random.
+    package var cyclesKeys = false
     package var stampsTimes = false
-    /// Of one producer; nil: as many as possible.
+    /// Over all generators, as are the rate and the record count.
+    package var producerCount = 1
+    /// nil: as many as possible.
     package var recordsPerSecond: Double?
+    package var recordCount: Int?
+    /// Each producer writes to one topic.
+    package var spreadsProducers = false
 
-    package init(topics: [String], payload: PayloadKind) {
-        self.topics = topics
-        self.payload = payload
+    package init() {}
+
+    var keyBytes: Int { keys > 0 ? keyLength : 0 }
+    var stampsHeader: Bool { stampsTimes && recordSize < RecordStamp.byteCount }
+
+    func recordLimit(ofProducer index: Int) -> Int {
+        recordCount.map { $0 / producerCount + (index < $0 % producerCount ? 1 : 0) } ?? .max
     }
 
-    var keyBytes: Int { keys > 0 ? Self.keyDigits : 0 }
     /// Keys and values: what rates and results count.
     package var bytesPerRecord: Int { recordSize + keyBytes }
+    /// Enough values that none repeats within a compressed batch, where it would take no space.
+    package var distinctValueCount: Int {
+        settings.codec == .none
+            ? 64 : max(64, min(max(settings.batchBytes, 4 << 20) / max(1, recordSize) + 1, 1 << 17))
+    }
     static let keyDigits = 12
 
     /// `key-00000042`.
@@ -45,20 +56,16 @@ package struct ProducePlan {
         }
     }
 
-    /// The producers share their payloads and keys, which are slow to generate.
+    /// The producers share their batches and keys, which are slow to generate.
     @_optimize(none)
-    package func producers(_ count: Int, likeClient: Bool, cluster: Cluster.Settings) -> [BenchClient] {
+    package func prebuiltProducers(_ indexes: [Int], cluster: Cluster.Settings, meter: BenchMeter)
+        -> [any ProducingLoad]
+    {
         var chance = SeededGenerator(seed: 0)
-        if likeClient {
-            let values = (0..<64).map { _ in payload.fill(recordSize, using: &chance) }
-            return (0..<count).map {
-                .producer(ClientLoad(self, index: $0, values: values, cluster: cluster))
-            }
-        }
         let templates = (0..<(keys > 0 ? 2 : 4)).map { _ in BatchTemplate(self, using: &chance) }
         let table = PartitionKeys(keyCount: keys)
-        return (0..<count).map {
-            .producer(ProduceLoad(self, index: $0, templates: templates, keys: table, cluster: cluster))
+        return indexes.map {
+            ProduceLoad(self, index: $0, templates: templates, keys: table, cluster: cluster, meter: meter)
         }
     }
 }

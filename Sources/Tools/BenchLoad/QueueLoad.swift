@@ -6,7 +6,7 @@ import Wire
 
 /// What the workers of one queue benchmark share.
 package final class QueueProgress {
-    private static let stallMs: Int64 = 45_000
+    package static let stallMs: Int64 = 45_000
 
     /// Unix time in milliseconds of the last scheduled task. Nil if tasks are not scheduled.
     let lastDueMs: Int64?
@@ -41,9 +41,9 @@ package final class QueueProgress {
 /// A benchmark worker: a share consumer that accepts each task with its next fetch.
 ///
 /// A task counts once its accept is confirmed. A scheduled task's value starts with its due time.
-package final class QueueLoad: ClientMachine {
-    package private(set) var client: ShareClient
-    package private(set) var tally: BenchTally = BenchTally()
+package final class QueueLoad: Load {
+    private var client: ShareClient
+    private let meter: BenchMeter
     private let progress: QueueProgress
     private let recordsMax: Int
     private let recordBytes: Int
@@ -52,33 +52,28 @@ package final class QueueLoad: ClientMachine {
     /// When each unconfirmed range arrived.
     private var unconfirmed: [(acknowledgement: ShareAcknowledgement, at: Instant)] = []
 
-    package init(_ client: ShareClient, recordsMax: Int, recordBytes: Int, progress: QueueProgress) {
+    package init(
+        _ client: ShareClient, recordsMax: Int, recordBytes: Int, progress: QueueProgress, meter: BenchMeter
+    ) {
         (self.client, self.recordsMax, self.recordBytes, self.progress) = (
             client, recordsMax, recordBytes, progress
         )
-        measure(interval: nil)
+        self.meter = meter
     }
 
-    var isDone: Bool { progress.remainingCount <= 0 }
+    package var cluster: Cluster { client.cluster }
+    package var isReady: Bool { client.isAssigned || progress.remainingCount <= 0 }
+    package var isDone: Bool { isRunning ? progress.remainingCount <= 0 : client.isClosed }
 
-    func start(at now: Instant) {
+    package func start(at now: Instant) {
         isRunning = true
         progress.start(at: now)
     }
 
     /// Leaves the group, so that it can be deleted.
-    func stop() {
+    package func stop(at now: Instant) {
         isRunning = false
         client.close()
-    }
-
-    func measure(interval: IntervalLatency?) {
-        let (errors, failedRecords) = (tally.errors, tally.failedRecords)
-        (tally, requestsBefore) = (BenchTally(), client.requestCount)
-        (tally.errors, tally.failedRecords) = (errors, failedRecords)
-        tally.interval = interval
-        tally.latencyKind =
-            progress.lastDueMs == nil ? "delivery to confirmed accept" : "due time to delivery"
     }
 
     package func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
@@ -86,11 +81,11 @@ package final class QueueLoad: ClientMachine {
         // The last accepts must not travel with a fetch, which would wait for records.
         if isRunning { client.demand = progress.remainingCount > progress.heldCount ? recordsMax : 0 }
         let effects = client.step(event, at: now)
-        tally.requests = client.requestCount - requestsBefore
-        if !isDone, let failure = client.failure {
-            tally.failed("\(failure)", records: progress.abandon())
+        meter.consumed.requests += client.requestCount - exchange(&requestsBefore, with: client.requestCount)
+        if progress.remainingCount > 0, let failure = client.failure {
+            meter.consumed.failed("\(failure)", records: progress.abandon())
         } else if isRunning, progress.isStalled(at: now) {
-            tally.failed(
+            meter.consumed.failed(
                 client.problem.map { "\($0)" } ?? "tasks were not delivered", records: progress.abandon())
         }
         return effects
@@ -109,17 +104,17 @@ package final class QueueLoad: ClientMachine {
             let (count, since) = (acknowledgement.offsets.count, unconfirmed.remove(at: index).at)
             progress.heldCount -= count
             if let error {
-                tally.failed("\(error)", records: count)
+                meter.consumed.failed("\(error)", records: count)
                 continue
             }
-            tally.records += count
-            tally.bytes += count * recordBytes
+            meter.consumed.records += count
+            meter.consumed.bytes += count * recordBytes
             progress.accepted(count, at: now)
-            if progress.lastDueMs == nil { tally.took(now - since, count: count) }
+            if progress.lastDueMs == nil { meter.consumed.took(now - since, count: count) }
         }
         for delivery in client.takeDeliveries() {
             progress.heldCount += delivery.count
-            tally.batchBytes += delivery.chunk.bytes.count
+            meter.consumed.batchBytes += delivery.chunk.bytes.count
             if progress.lastDueMs != nil { measureLateness(of: delivery) }
             for range in delivery.acquired {
                 let acknowledgement = ShareAcknowledgement(.accept, range.offsets, in: delivery.partition)
@@ -135,11 +130,11 @@ package final class QueueLoad: ClientMachine {
             try delivery.forEachRecord { record, payload, _ in
                 guard var at = record.view.value?.lowerBound, let dueMs = try? readInt64(payload, &at),
                     (0...nowMs).contains(dueMs)
-                else { return tally.failed("delivered before its time", records: 1) }
-                tally.took((nowMs - dueMs) * 1_000_000)
+                else { return meter.consumed.failed("delivered before its time", records: 1) }
+                meter.consumed.took((nowMs - dueMs) * 1_000_000)
             }
         } catch {
-            tally.failed("\(error)", records: delivery.count)
+            meter.consumed.failed("\(error)", records: delivery.count)
         }
     }
 }

@@ -37,7 +37,7 @@ package final class ZnodeLoad: ClientMachine {
         tallies = Self.newTallies()
     }
 
-    var inFlight: Int { flights.count - landed }
+    package var inFlight: Int { flights.count - landed }
 
     /// Lets it work; `woke` must follow.
     package func start(operations: Int?) {

@@ -21,13 +21,15 @@ package struct BenchCommand: ParsableCommand {
               needletail bench produce --create-topic --batch-bytes 256KiB
               needletail bench consume --topic bench --duration 10s --broker-pid 4711
               needletail bench end-to-end --create-topic --rate 10k --json result.json
+              needletail bench run workload.yaml --driver kafka.yaml
+              needletail bench capacity --p99 20ms
               needletail bench queue --create-topic --workers 16
               needletail bench znode create --clients 16 --duration 10s
               needletail bench compare --a k1:9092 --b k2:9092 -- produce --create-topic
               needletail bench report before.json after.json --report report.html
               needletail bench disk /var/lib/needletail
             """,
-        subcommands: [BenchProduce.self, BenchConsume.self, BenchEndToEnd.self, BenchQueue.self, BenchZnode.self, BenchCompare.self, BenchReportCommand.self, BenchDisk.self])
+        subcommands: [BenchProduce.self, BenchConsume.self, BenchEndToEnd.self, BenchRunCommand.self, BenchCapacity.self, BenchQueue.self, BenchZnode.self, BenchCompare.self, BenchReportCommand.self, BenchDisk.self])
 }
 
 struct BenchProduce: ParsableCommand {
@@ -47,19 +49,12 @@ struct BenchProduce: ParsableCommand {
     @OptionGroup(title: "Producing") var producing: BenchProducing
     @OptionGroup(title: "Run") var timing: BenchTiming
     @OptionGroup(title: "Report") var reporting: BenchReporting
+    @OptionGroup(title: "Several machines") var generator: GeneratorOptions
 
     func run() throws {
-        let names = try topics.prepare(connection)
-        let plan = try producing.plan(topics: names, partitions: nil, stampsTimes: false)
-        let settings = try connection.settings(clientID: "needletail-bench")
-        let clients = plan.producers(producing.producers, likeClient: producing.likeClient, cluster: settings)
-        let run = try BenchRun(
-            kind: "produce", clients: clients, connection: connection, timing: timing, reporting: reporting,
-            recordBytes: plan.bytesPerRecord)
-        try run.execute()
-        try topics.cleanUp(connection)
-        try run.report(
-            options: connection.described + topics.described + producing.described + timing.described)
+        var workload = Workload(topics, producing, nil, phases: timing.phases())
+        (workload.plan.recordCount, workload.share) = (timing.records, generator.share)
+        try workload.run(connection, reporting).report(reporting)
     }
 }
 
@@ -83,13 +78,12 @@ struct BenchConsume: ParsableCommand {
 
     func run() throws {
         let names = try topics.prepare(connection)
-        let clients = try consuming.clients(
-            connection, names, start: .beginning, rewinds: timing.duration != nil, readsTimes: false)
-        let run = try BenchRun(
-            kind: "consume", clients: clients, connection: connection, timing: timing, reporting: reporting, recordBytes: nil)
-        try run.execute()
-        try run.report(
-            options: connection.described + topics.described + consuming.described + timing.described)
+        let (meter, phases) = (BenchMeter(reportsReads: true), timing.phases(defaultMs: nil))
+        meter.readsLeft = timing.records ?? .max
+        let loads = try consuming.loads(connection, names, start: .beginning, rewinds: timing.duration != nil, share: GeneratorShare(), meter: meter)
+        var result = try BenchRun(readers: loads, meter: meter, phases: phases, connection, reporting).execute(kind: "consume", latencyKind: "fetch")
+        result.options = try connection.described + topics.described + consuming.described + phases.described
+        try result.report(reporting)
     }
 }
 
@@ -97,7 +91,7 @@ struct BenchEndToEnd: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "end-to-end", abstract: "Measure latency from producer to consumer.",
         discussion: """
-            Each record carries its scheduled send time, which consumers in the same process read back.
+            Each record carries its scheduled send time and a number, so the consumers also find lost, repeated and reordered records.
 
             Examples:
               needletail bench end-to-end --create-topic --rate 1000 --linger-ms 0
@@ -110,26 +104,11 @@ struct BenchEndToEnd: ParsableCommand {
     @OptionGroup(title: "Consuming") var consuming: BenchConsuming
     @OptionGroup(title: "Run") var timing: BenchTiming
     @OptionGroup(title: "Report") var reporting: BenchReporting
-
-    func validate() throws {
-        if producing.recordSize.bytes < 8 {
-            throw ValidationError("--record-size must be at least 8, to hold a timestamp.")
-        }
-    }
+    @OptionGroup(title: "Several machines") var generator: GeneratorOptions
 
     func run() throws {
-        let names = try topics.prepare(connection)
-        let plan = try producing.plan(topics: names, partitions: nil, stampsTimes: true)
-        var clients = try consuming.clients(connection, names, start: .end, rewinds: false, readsTimes: true)
-        let settings = try connection.settings(clientID: "needletail-bench")
-        clients += plan.producers(producing.producers, likeClient: producing.likeClient, cluster: settings)
-        let run = try BenchRun(
-            kind: "end-to-end", clients: clients, connection: connection, timing: timing, reporting: reporting,
-            recordBytes: plan.bytesPerRecord)
-        try run.execute()
-        try topics.cleanUp(connection)
-        try run.report(
-            options: connection.described + topics.described + producing.described + consuming.described
-                + timing.described)
+        var workload = Workload(topics, producing, consuming, phases: timing.phases())
+        (workload.plan.recordCount, workload.share) = (timing.records, generator.share)
+        try workload.run(connection, reporting).report(reporting)
     }
 }

@@ -59,20 +59,17 @@ struct BenchProducing: ParsableArguments {
 
     private var bytesOfBatch: Int { batchBytes?.bytes ?? (likeClient ? 16 << 10 : 256 << 10) }
 
-    func plan(topics: [String], partitions: Int?, stampsTimes: Bool) throws -> ProducePlan {
-        var plan = ProducePlan(topics: topics, payload: payload)
-        plan.recordSize = recordSize.bytes
-        plan.acks = acks.number
-        plan.isIdempotent = idempotent || likeClient
-        plan.batchBytes = bytesOfBatch
-        plan.lingerMs = lingerMs
-        plan.inFlightMax = inFlight
-        plan.codec = compression.codec
-        plan.keys = keys
-        plan.stampsTimes = stampsTimes
-        plan.recordsPerSecond = rate.map {
-            $0.recordsPerSecond(recordBytes: plan.bytesPerRecord) / Double(producers)
-        }
+    var plan: ProducePlan {
+        var plan = ProducePlan()
+        (plan.payload, plan.recordSize, plan.keys, plan.producerCount) = (payload, recordSize.bytes, keys, producers)
+        plan.settings.acks = acks.number
+        plan.settings.isIdempotent = idempotent || likeClient
+        plan.settings.batchBytes = bytesOfBatch
+        plan.settings.lingerMs = lingerMs
+        plan.settings.inFlightMax = inFlight
+        plan.settings.codec = compression.codec
+        plan.settings.bufferBytesMax = Workload.bufferBytes(producers: producers)
+        plan.recordsPerSecond = rate?.recordsPerSecond(recordBytes: plan.bytesPerRecord)
         return plan
     }
 }
@@ -100,9 +97,9 @@ struct BenchConsuming: ParsableArguments {
         ]
     }
 
-    func clients(
-        _ connection: ConnectionOptions, _ topics: [String], start: ReadStart, rewinds: Bool, readsTimes: Bool
-    ) throws -> [BenchClient] {
+    func loads(
+        _ connection: ConnectionOptions, _ topics: [String], start: ReadStart, rewinds: Bool, share: GeneratorShare, meter: BenchMeter
+    ) throws -> [any Load] {
         let view = try AdminSession(connection).refresh(topics: topics)
         let places = topics.flatMap { name in
             (view.topics[name]?.partitions ?? []).indices.map {
@@ -115,15 +112,15 @@ struct BenchConsuming: ParsableArguments {
         plan.minBytes = fetchMinBytes
         plan.maxWaitMs = fetchWaitMs
         plan.verifies = verify
-        plan.readsTimes = readsTimes
         plan.rewinds = rewinds
         plan.startsAtEnd = start == .end
         let settings = try connection.settings(clientID: "needletail-bench")
-        return (0..<consumers).map { index in
-            let count = min(consumers, max(1, places.count))
+        let count = min(consumers, max(1, places.count))
+        // Further consumers read the same partitions again, and would report every record as repeated.
+        if plan.startsAtEnd, count < consumers { complain("warning: only \(count) of the consumers have a partition; raise --partitions") }
+        return share.indexes(of: plan.startsAtEnd ? count : consumers).map { index in
             let mine = places.enumerated().filter { $0.offset % count == index % count }.map(\.element)
-            return .consumer(
-                ConsumeLoad(plan, places: mine, cluster: settings))
+            return ConsumeLoad(plan, places: mine, cluster: settings, meter: meter)
         }
     }
 }
@@ -133,13 +130,18 @@ struct BenchTiming: ParsableArguments {
     @Option(help: "How long to measure, such as 2m. (default: 10s without --records; one pass for consume)") var duration: TimeSpan?
     @Option(help: "Stop after this many records.") var records: Int?
     @Option(help: "How long to run before measuring.") var warmup = TimeSpan(milliseconds: 0)
+    @Option(help: BenchTiming.drainHelp) var drain = TimeSpan(milliseconds: BenchRun.Phases().drainMs)
+
+    static let drainHelp: ArgumentHelp = "How long to wait for unfinished records after measuring."
 
     func validate() throws {
         if let records, records < 1 { throw ValidationError("--records must be at least 1.") }
     }
 
-    var described: Described {
-        [("warmupSeconds", .number(Double(warmup.milliseconds) / 1000))]
+    /// - Parameter defaultMs: the duration without --duration and --records.
+    func phases(defaultMs: Int64? = 10_000) -> BenchRun.Phases {
+        BenchRun.Phases(
+            warmupMs: warmup.milliseconds, durationMs: duration?.milliseconds ?? (records == nil ? defaultMs : nil), drainMs: drain.milliseconds)
     }
 }
 

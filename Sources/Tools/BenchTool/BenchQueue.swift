@@ -69,19 +69,26 @@ struct BenchQueue: ParsableCommand {
         let firstDueMs = delay.map { wallClock().milliseconds + $0.milliseconds }
         let dueMs = firstDueMs.map { $0...$0 + spread.milliseconds }
         try produce(to: topic, dueMs: dueMs)
-        var timing = try BenchTiming.parse([])
-        (timing.records, timing.duration, timing.warmup) = (tasks, duration, warmup)
+        let phases = BenchRun.Phases(
+            warmupMs: warmup.milliseconds, durationMs: duration?.milliseconds,
+            sendIntervalMs: QueueProgress.stallMs + (delay.map { $0.milliseconds + spread.milliseconds } ?? 0)
+        )
+        let meter = BenchMeter(reportsReads: true)
         let run = try BenchRun(
-            kind: "queue", clients: try clients(group, topic, lastDueMs: dueMs?.upperBound),
-            connection: connection,
-            timing: timing, reporting: reporting, recordBytes: recordSize.bytes)
-        try run.execute()
-        try topics.cleanUp(connection)
-        if run.measured.records == 0, run.final.errors.isEmpty, !run.isInterrupted {
+            readers: try clients(group, topic, lastDueMs: dueMs?.upperBound, meter), meter: meter,
+            phases: phases, connection, reporting)
+        var result = try run.execute(
+            kind: "queue", latencyKind: delay == nil ? "delivery to confirmed accept" : "due time to delivery"
+        )
+        if topics.deleteTopic, (try? topics.delete(AdminSession(connection))) == nil {
+            result.errors[topics.deletionError] = 1
+        }
+        if result.counts.records == 0, !result.hasFailed, !result.isInterrupted {
             throw Failure.failed(
                 "no task was finished while measuring; raise --tasks or --duration, or lower --warmup")
         }
-        try run.report(options: connection.described + topics.described + described + timing.described)
+        result.options = try connection.described + topics.described + described + phases.described
+        try result.report(reporting)
     }
 
     private func produce(to topic: String, dueMs: ClosedRange<Int64>?) throws {
@@ -99,16 +106,17 @@ struct BenchQueue: ParsableCommand {
         }
     }
 
-    private func clients(_ group: String, _ topic: String, lastDueMs: Int64?) throws -> [BenchClient] {
+    private func clients(_ group: String, _ topic: String, lastDueMs: Int64?, _ meter: BenchMeter) throws
+        -> [any Load]
+    {
         let cluster = try connection.settings(clientID: "needletail-bench")
         let progress = QueueProgress(taskCount: tasks, lastDueMs: lastDueMs)
         return (0..<workers).map { _ in
             var settings = ShareClient.Settings(group: group, topic: topic)
             settings.limitsRecords = acquireMode == .recordLimit
-            return .worker(
-                QueueLoad(
-                    ShareClient(cluster: cluster, share: settings), recordsMax: maxRecords,
-                    recordBytes: recordSize.bytes, progress: progress))
+            return QueueLoad(
+                ShareClient(cluster: cluster, share: settings), recordsMax: maxRecords,
+                recordBytes: recordSize.bytes, progress: progress, meter: meter)
         }
     }
 

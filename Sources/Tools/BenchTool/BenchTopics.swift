@@ -18,7 +18,7 @@ extension ConnectionOptions {
 
 /// Which topics carry the load.
 struct BenchTopics: ParsableArguments {
-    @Option(help: "Topic name. With several --topics, the prefix: bench-0, bench-1, ...") var topic = "bench"
+    @Option(help: "Topic name. With several --topics, the prefix: bench-0, bench-1, ... (default: bench)") var topic: String?
     @Option(help: "Number of topics.") var topics = 1
     @Option(help: "Partitions per created topic.") var partitions: Int32 = 1
     @Option(help: "Replication factor of created topics, or -1 for the broker's default.")
@@ -36,7 +36,10 @@ struct BenchTopics: ParsableArguments {
         }
     }
 
-    var names: [String] { topics == 1 ? [topic] : (0..<topics).map { "\(topic)-\($0)" } }
+    var prefix: String { topic ?? "bench" }
+    var names: [String] { topics == 1 ? [prefix] : (0..<topics).map { "\(prefix)-\($0)" } }
+    var summary: String { topics == 1 ? prefix : "\(prefix)-0 to \(prefix)-\(topics - 1)" }
+    var deletionError: String { "cannot delete \(summary); use 'needletail topic delete'" }
 
     var described: Described {
         [
@@ -46,11 +49,13 @@ struct BenchTopics: ParsableArguments {
     }
 
     /// Makes the topics if asked to, and waits until every partition has a leader.
-    func prepare(_ connection: ConnectionOptions) throws -> [String] {
+    /// - Parameter replaces: false keeps existing topics, which another generator may have just created.
+    /// - Parameter didCreate: called once topics exist that a later failure would leave behind.
+    func prepare(_ connection: ConnectionOptions, replaces: Bool = true, didCreate: () -> Void = {}) throws -> [String] {
         let session = try AdminSession(connection)
         if createTopic {
-            for name in try delete(session) { complain("warning: --create-topic deleted the existing topic \(name)") }
-            try create(session)
+            for name in replaces ? try delete(session) : [] { complain("warning: --create-topic deleted the existing topic \(name)") }
+            for batch in batches { try create(batch, session, replaces: replaces, didCreate) }
         }
         for _ in 0..<100 {
             let view = try session.refresh(topics: names)
@@ -71,13 +76,17 @@ struct BenchTopics: ParsableArguments {
         throw Failure.failed("some partitions have no leader; run 'needletail cluster status'")
     }
 
-    func cleanUp(_ connection: ConnectionOptions) throws {
-        if deleteTopic { try delete(AdminSession(connection)) }
+    /// Kafka's controller refuses a request that needs more than 10,000 metadata records.
+    private var batches: [[String]] {
+        let (names, size) = (names, max(1, 5000 / (Int(partitions) + topicConfig.count + 1)))
+        return stride(from: 0, to: names.count, by: size).map { Array(names[$0...].prefix(size)) }
     }
 
     /// - Returns: the topics that existed.
     @discardableResult
-    private func delete(_ session: AdminSession) throws -> [String] {
+    func delete(_ session: AdminSession) throws -> [String] { try batches.flatMap { try delete($0, session) } }
+
+    private func delete(_ names: [String], _ session: AdminSession) throws -> [String] {
         let response = try session.call(AdminRequests.deleteTopics(names), versionMax: 5)
         for topic in response.responses where ErrorCode.of(topic.errorCode).isAuthorizationFailure {
             throw Failure.failed("topic \(topic.name ?? "?"): \(brokerProblem(.of(topic.errorCode), nil, needs: "delete on the topic"))")
@@ -86,14 +95,15 @@ struct BenchTopics: ParsableArguments {
     }
 
     /// A topic of that name may take a moment to be gone.
-    private func create(_ session: AdminSession) throws {
+    private func create(_ names: [String], _ session: AdminSession, replaces: Bool, _ didCreate: () -> Void) throws {
         let configs = topicConfig.map { (name: $0.name, value: $0.value) }
         for attempt in 0... {
             let response = try session.call(
                     AdminRequests.createTopics(
                         names, partitions: partitions, replicationFactor: replicationFactor, configs: configs,
                         validateOnly: false))
-            let bad = response.topics.filter { $0.errorCode != 0 }
+            let bad = response.topics.filter { $0.errorCode != 0 && (replaces || ErrorCode.of($0.errorCode) != .topicAlreadyExists) }
+            if bad.count < names.count { didCreate() }
             guard let first = bad.first else { return }
             let code = ErrorCode.of(first.errorCode)
             let passes = code == .topicAlreadyExists || code.isRetriable
@@ -106,7 +116,7 @@ struct BenchTopics: ParsableArguments {
                 return
             }
             _ = try session.refresh(topics: names)
-            try delete(session)
+            if replaces { _ = try delete(names, session) }
         }
     }
 }

@@ -7,6 +7,9 @@ enum Rate: ExpressibleByArgument {
     case records(Double)
     case bytes(Double)
 
+    /// In records a second. It keeps a schedule from overflowing.
+    static let range: ClosedRange<Double> = 1e-6...1e9
+
     init?(argument: String) {
         if argument.hasSuffix("B") {
             guard let size = ByteSize(argument: argument), size.bytes > 0 else { return nil }
@@ -21,10 +24,12 @@ enum Rate: ExpressibleByArgument {
     }
 
     func recordsPerSecond(recordBytes: Int) -> Double {
-        switch self {
-        case .records(let number): number
-        case .bytes(let number): number / Double(max(1, recordBytes))
-        }
+        let rate =
+            switch self {
+            case .records(let number): number
+            case .bytes(let number): number / Double(max(1, recordBytes))
+            }
+        return min(max(rate, Self.range.lowerBound), Self.range.upperBound)
     }
 
     var description: String {

@@ -20,7 +20,7 @@ struct ClientUtilization {
         return """
             the client is the bottleneck: its thread ran for \(fixed(cpuFraction * 100, 0))% of the time and \
             waited for a core for \(fixed((busyFraction - cpuFraction) * 100, 0))%, so the broker may be \
-            faster than reported; give the client its own core, or split the load over several processes
+            faster than reported; give the client its own core, or split the load with --generators
             """
     }
 }

@@ -5,17 +5,27 @@ extension ProcessSample {
     /// All of them together; nil for none.
     /// - Throws: `ExitCode` after its line was printed when one does not exist.
     static func sum(of pids: [Int32]) throws -> ProcessSample? {
-        if pids.isEmpty { return nil }
-        var sum = ProcessSample(cpuSeconds: 0, residentBytes: 0, residentBytesMax: 0)
-        for pid in pids {
+        let samples = try pids.map { pid in
             guard let one = ProcessSample(pid: pid) else {
                 throw Failure.failed("process \(pid) not found; check --broker-pid")
             }
-            sum = ProcessSample(
-                cpuSeconds: sum.cpuSeconds + one.cpuSeconds,
-                residentBytes: sum.residentBytes + one.residentBytes,
-                residentBytesMax: sum.residentBytesMax + one.residentBytesMax)
+            return one
         }
-        return sum
+        return ProcessSample(sumOf: samples)
+    }
+
+    init?(sumOf samples: [ProcessSample]) {
+        if samples.isEmpty { return nil }
+        self.init(
+            cpuSeconds: samples.reduce(0) { $0 + $1.cpuSeconds },
+            residentBytes: samples.reduce(0) { $0 + $1.residentBytes },
+            residentBytesMax: samples.reduce(0) { $0 + $1.residentBytesMax })
+    }
+
+    /// With only the CPU time that was used after `earlier`.
+    func since(_ earlier: ProcessSample?) -> ProcessSample {
+        ProcessSample(
+            cpuSeconds: cpuSeconds - (earlier?.cpuSeconds ?? 0), residentBytes: residentBytes,
+            residentBytesMax: residentBytesMax)
     }
 }

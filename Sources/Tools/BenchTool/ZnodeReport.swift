@@ -19,9 +19,10 @@ extension ZnodeRun {
                 complain("error: \(tally.latencyKind): \(error) (count: \(count))")
             }
         }
-        try command.reporting.save(json(options), hasFailed: failures > 0 || isInterrupted)
+        let hasFailed = failures > 0 || broker == nil && !command.reporting.brokerPid.isEmpty
+        try command.reporting.save(json(options), hasFailed: hasFailed || isInterrupted)
         if isInterrupted { throw ExitCode(130) }
-        if failures > 0 { throw ExitCode.failure }
+        if hasFailed { throw ExitCode.failure }
     }
 
     private var table: [[String]] {
@@ -30,7 +31,7 @@ extension ZnodeRun {
             ["throughput", fixed(Double(operations) / seconds, 0), "operations/s"],
             ["failed", "\(failures)", "operations"],
         ]
-        for tally in final { rows += tally.latencyRows }
+        for tally in final { rows += tally.latency.rows(of: tally.latencyKind) }
         if let cpu = brokerCPU, let broker {
             rows += [
                 ["broker CPU", fixed(cpu, 2), "s"], ["", fixed(cpu / seconds * 100, 0), "% of a core"],
@@ -57,7 +58,7 @@ extension ZnodeRun {
             errors += tally.errors.sorted { $0.key < $1.key }.map {
                 ("\(tally.latencyKind): \($0.key)", .int(Int64($0.value)))
             }
-            latencies.append((tally.latencyKind, tally.latencyJSON))
+            latencies.append((tally.latencyKind, tally.latency.summary(of: tally.latencyKind)))
         }
         result += [("errors", .object(errors)), ("latencyMs", .object(latencies))]
         if let cpu = brokerCPU, let broker {
@@ -80,13 +81,13 @@ extension ZnodeRun {
                     ("cpuSecondsPerMillionOperations", .number(perMillion(ownCPU))),
                 ])
             ))
-        let used = final.indices.filter { final[$0].latencyCount > 0 }
+        let used = final.indices.filter { final[$0].latency.count > 0 }
         let series: Described = [
-            ("seconds", timeline.secondsJSON), ("operations", timeline.countsJSON(\.records)),
-            ("failed", timeline.countsJSON(\.failed)),
-            ("latencyMs", .object(used.map { (final[$0].latencyKind, timeline.latencyJSON(kind: $0)) })),
+            ("seconds", timeline.samples.secondsJSON), ("operations", timeline.samples.countsJSON(\.records)),
+            ("failed", timeline.samples.countsJSON(\.failed)),
+            ("latencyMs", .object(used.map { (final[$0].latencyKind, timeline.samples.latencyJSON(kind: $0)) })),
         ]
-        let distributions: Described = used.map { (final[$0].latencyKind, final[$0].latencyDistributionJSON) }
+        let distributions: Described = used.map { (final[$0].latencyKind, final[$0].latency.distribution) }
         result += [
             ("startedAtMs", .int(startedAtMs)), ("interrupted", .bool(isInterrupted)),
             ("latencyDistribution", .object(distributions)), ("series", .object(series)),

@@ -90,7 +90,7 @@ final class ZnodeRun {
         timeline.begin(at: from, until: limit)
         run(until: limit, "measuring")
         seconds = Double(now() - from) / 1e9
-        if let brokerBefore, let after = try ProcessSample.sum(of: command.reporting.brokerPid) {
+        if let brokerBefore, let after = try? ProcessSample.sum(of: command.reporting.brokerPid) {
             broker = (brokerBefore, after)
         }
         ownCPU = (ProcessSample(pid: getpid())?.cpuSeconds ?? 0) - (ownBefore?.cpuSeconds ?? 0)
@@ -114,9 +114,13 @@ final class ZnodeRun {
         let limit = now().adding(milliseconds: 10_000)
         loop.drain(until: limit)
         final = total()
-        timeline.finish(
-            seconds: seconds, records: measured.reduce(0) { $0 + $1.records }, bytes: 0,
-            failed: final.reduce(0) { $0 + $1.failedRecords })
+        let unanswered = loads.reduce(0) { $0 + $1.inFlight }
+        if unanswered > 0, let busiest = final.indices.max(by: { final[$0].records < final[$1].records }) {
+            final[busiest].failed("requests had no response at the end of the run", records: unanswered)
+        }
+        var counts = BenchTimeline.Counts.zero
+        (counts.records, counts.failed) = (measured.reduce(0) { $0 + $1.records }, final.reduce(0) { $0 + $1.failedRecords })
+        timeline.finish(seconds: seconds, counts: counts)
     }
 
     private func cleanUp() {

@@ -11,7 +11,7 @@ package struct MirrorCommand: ParsableCommand {
     package static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "mirror", abstract: "Move topics from Kafka to this cluster, keeping their offsets.",
         discussion: """
-            Mirrored topics are read-only until they are promoted. See docs/migration.md.
+            Mirrored topics are read-only until they are promoted. See docs/operate/migration.md.
 
             Examples:
               needletail mirror --from kafka:9092

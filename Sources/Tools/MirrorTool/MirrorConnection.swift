@@ -20,6 +20,9 @@ final class MirrorConnection: MetadataConnection {
     }
 
     var currentTime: Instant { link.now }
+    var runningBrokers: [BrokerID] {
+        (view.brokers.isEmpty ? link.view(of: side) : view).brokers.keys.sorted()
+    }
 
     @discardableResult
     func refresh(topics: [String]?) throws -> ClusterView {

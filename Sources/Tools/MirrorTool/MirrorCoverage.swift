@@ -53,8 +53,7 @@ struct MirrorCoverage {
 
     /// Any broker will do: it checks the permission before it says that it is not the coordinator.
     private func isHiddenGroup(_ name: String) throws -> Bool {
-        var request = OffsetFetchRequest()
-        (request.groupId, request.topics) = (name, [])
+        let request = OffsetFetchRequest(groupId: name, topics: [])
         return try source.retrying { try source.connection.call(request, versionMin: 2, versionMax: 7) }
             .errorCode
             == ErrorCode.groupAuthorizationFailed.rawValue

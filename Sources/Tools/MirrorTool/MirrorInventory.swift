@@ -86,7 +86,7 @@ struct MirrorInventory {
     }
 
     /// Sorted by name.
-    let topics: [Topic]
+    private(set) var topics: [Topic]
     let sourceHasSchemas: Bool
 
     /// Kafka's own state, also where its Metadata does not call it internal.
@@ -210,6 +210,10 @@ struct MirrorInventory {
                 "its demotion is unfinished; if 'needletail mirror demote' has ended, run it again")
         }
         return .mirroring
+    }
+
+    mutating func insert(_ topic: Topic) {
+        topics.insert(topic, at: topics.count { $0.name.exact < topic.name.exact })
     }
 
     var mirrored: [MirroredTopic] { topics.compactMap(\.mirrored) }

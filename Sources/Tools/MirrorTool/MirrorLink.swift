@@ -92,6 +92,8 @@ final class MirrorLink {
         try drivers[side]!.responses(to: calls, withinMs: nil, wait: turn)
     }
 
+    func view(of side: Side) -> ClusterView { drivers[side]!.machines[Self.admin].cluster.view }
+
     /// For after a broker has joined or moved.
     func refreshBrokers(at side: Side) { drivers[side]!.with(Self.admin) { client, _ in client.refresh() } }
 

@@ -80,7 +80,11 @@ struct MirrorPromote: ParsableCommand {
         let groups = try groups.filter().map { MirrorGroups(link, selecting: $0) }
         let topics = MirrorTopics(link, skippedConfigs: excludeConfig, report: report)
         let comparison = MirrorComparison(link, topics: topics, groups: groups, report: report)
-        let schemas = noSchemas ? nil : MirrorSchemas(link, selecting: filter, topics: topics, report: report)
+        let schemas =
+            noSchemas
+            ? nil
+            : MirrorSchemas(
+                link, selecting: filter, topics: topics, report: report, isForced: force && !dryRun)
         var (ends, positions): ([TopicPartition: Int64], MirrorComparison.Positions) = ([:], [:])
         if link.hasSource {
             try MirrorCoverage(link, report: report).checkVisibility(
@@ -122,7 +126,7 @@ struct MirrorPromote: ParsableCommand {
         let registry = mirrors.filter { $0.name == TopicName.schemas }
         try promote(mirrors.filter { $0.name != TopicName.schemas }, target)
         try promote(registry, target)
-        try schemas?.skipIDs(promoted: registry.first, isForced: force)
+        try schemas?.skipIDs(promoted: registry.first)
         guard link.hasSource else { return }
         try MirrorSettings(link, report: report).copy(
             groups: groups?.filter, positions: positions, topics: Set(known.map(\.name)))
@@ -167,6 +171,7 @@ struct MirrorPromote: ParsableCommand {
         do {
             try schemas.copy(for: inventory).values.sorted().forEach(report.problem)
             if report.problems.isEmpty || force { try schemas.checkSamples(of: inventory) }
+            try schemas.warnOfDifferences()
             link.copy(schemas.registry)
             try link.catchUp(every: 5000) {}
             report.problems(of: link.copier.copies)

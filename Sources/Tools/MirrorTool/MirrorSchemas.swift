@@ -16,16 +16,24 @@ import Vocabulary
 /// A target with its own gets the schemas of the selected topics, if their ids are free.
 final class MirrorSchemas {
     private static let sampledPartitions: Int = 3
+    /// Held in memory at once.
+    private static let samplesMax: Int = 64
     private static let place: TopicPartition = TopicPartition(topic: TopicName.schemas, partition: 0)
 
     /// To be copied with the selected topics.
     private(set) var registry: [MirroredTopic] = []
+    /// The `_schemas` that validation found to be needed, although it is not selected.
+    private(set) var plannedRegistry: MirrorInventory.Topic?
     private let link: MirrorLink
     private var source: MirrorCluster
     private var target: MirrorCluster
     private let topics: MirrorTopics
     private let filter: NameFilter
     private let report: MirrorReport
+    /// Problems are reported and hold nothing back, because a promoted topic cannot get its records later.
+    private let isForced: Bool
+    /// A forced promotion waits only once for a registry that fails.
+    private var skipsChecks: Bool = false
     private var gate: SchemaGate
     /// What the gate has of the source's `_schemas`.
     private var loaded: (id: TopicID, end: Int64)?
@@ -43,7 +51,11 @@ final class MirrorSchemas {
     /// A retry waits on the link, which then calls `checkWaitingRuns`.
     private var isBusy: Bool = false
 
-    init(_ link: MirrorLink, selecting filter: NameFilter, topics: MirrorTopics, report: MirrorReport) {
+    init(
+        _ link: MirrorLink, selecting filter: NameFilter, topics: MirrorTopics, report: MirrorReport,
+        isForced: Bool = false
+    ) {
+        self.isForced = isForced
         (source, target) = (
             MirrorCluster(link: link, side: .source), MirrorCluster(link: link, side: .target)
         )
@@ -78,13 +90,23 @@ final class MirrorSchemas {
         }
     }
 
+    func warnOfDifferences() throws {
+        try report.tolerating("the subjects were not compared") {
+            for difference in try target.retrying(gate.transfer.differences) {
+                report.notCopied(
+                    "\(difference); correct that with 'needletail schema register' or 'schema delete' before its producers move"
+                )
+            }
+        }
+    }
+
     // MARK: - Records
 
     private var isShared: Bool { isReversed || link.copiesRegistry }
 
     /// Sends no request.
     func fetched(_ run: MirrorCopier.HeldRun) {
-        if isShared, !awaitsRegistry { return link.release(run) }
+        if skipsChecks || isShared && !awaitsRegistry { return link.release(run) }
         do {
             let marks = gate.unchecked(try run.chunk.schemaMarks(), of: run.chunk.place.topic)
             if marks.isEmpty || run.chunk.place == Self.place {
@@ -93,7 +115,7 @@ final class MirrorSchemas {
                 waiting.append((run, marks))
             }
         } catch {
-            link.refuse(
+            refuse(
                 run,
                 MirrorError("the source has a corrupt batch after offset \(run.chunk.from.value) (\(error))"))
         }
@@ -106,19 +128,29 @@ final class MirrorSchemas {
         // A record's schema was registered before it, so the registry is read after these runs.
         var runs = exchange(&waiting, with: [])[...]
         do {
-            let targetIDs = try refresh()
+            let targetIDs = try refresh(for: runs.map(\.marks))
             while let (run, marks) = runs.first {
                 if let reason = try admit(marks, in: run.chunk, targetIDs) {
-                    link.refuse(run, MirrorError(reason))
+                    refuse(run, MirrorError(reason))
                 } else {
-                    try requireRegistryCaughtUp()
+                    if !isForced { try requireRegistryCaughtUp() }
                     link.release(run)
                 }
                 runs.removeFirst()
             }
         } catch let error as MirrorError {
-            for (run, _) in runs { link.refuse(run, error) }
+            skipsChecks = isForced
+            for (run, _) in runs { refuse(run, error) }
         }
+    }
+
+    private func refuse(_ run: MirrorCopier.HeldRun, _ error: MirrorError) {
+        guard isForced else { return link.refuse(run, error) }
+        report.problem(error.message)
+        report.warnOnce(
+            "--force copies the records whose schemas the target may lack; their consumers need the source's registry"
+        )
+        link.release(run)
     }
 
     /// For a promotion: the records may have been copied with `--no-schemas`, or use a registry that is elsewhere.
@@ -135,14 +167,18 @@ final class MirrorSchemas {
         let places = mirrors.flatMap {
             $0.places(in: $0.source).filter { bounds[$0]?.isEmpty == false }.prefix(Self.sampledPartitions)
         }
-        var targetIDs: Set<Int32>?
+        var found: [(chunk: FetchedChunk, marks: Set<SchemaMark>)] = []
         for place in places {
             for (chunk, marks) in try samples(of: place, bounds[place]!, cluster) where !marks.isEmpty {
                 if !inventory.sourceHasSchemas, marks.contains(where: \.isPlausible) {
                     warnOfMissingSchemas(place.topic, "the source shows no \(TopicName.schemas)")
                 }
-                targetIDs = try targetIDs ?? refresh()
-                try admit(marks, in: chunk, targetIDs ?? []).map(report.problem)
+                found.append((chunk, marks))
+            }
+            guard found.count >= Self.samplesMax || place == places.last && !found.isEmpty else { continue }
+            let targetIDs = try refresh(for: found.map(\.marks))
+            for (chunk, marks) in exchange(&found, with: []) {
+                try admit(marks, in: chunk, targetIDs).map(report.problem)
             }
         }
     }
@@ -220,7 +256,7 @@ final class MirrorSchemas {
     // MARK: - Registries
 
     /// Asks for the gap where the brokers leave none: they are older, or a failover did not promote `_schemas`.
-    func skipIDs(promoted: MirrorInventory.Topic?, isForced: Bool) throws {
+    func skipIDs(promoted: MirrorInventory.Topic?) throws {
         guard isForced || promoted != nil else { return }
         try report.tolerating(
             "the registry may issue ids that the source has used; to prevent that, run this command again with --force"
@@ -278,7 +314,10 @@ final class MirrorSchemas {
         if let problem = try topics.create([found], validateOnly: validateOnly).first {
             throw MirrorError(problem)
         }
-        if validateOnly { return true }
+        if validateOnly {
+            plannedRegistry = found
+            return true
+        }
         registry = try MirrorInventory.settled(link, selecting: Self.registryFilter(), failedCount: 0)
             .mirrored
         if registry.isEmpty { throw MirrorError("\(found.name) is not mirrored yet; run the command again") }
@@ -288,14 +327,14 @@ final class MirrorSchemas {
 
     /// Reads what is new in the source's registry.
     /// - Returns: the target's ids, unless they mean the same at the source.
-    private func refresh() throws -> Set<Int32> {
+    private func refresh(for marks: [Set<SchemaMark>]) throws -> Set<Int32> {
         isSeparate = false
         if isShared { return [] }
         try load()
         if isPromoted { return [] }
         // The registry also serves users who may not see its topic.
         if try target.metadata().topics[TopicName.schemas]?.error == .unknownTopicOrPartition { return [] }
-        return try target.retrying { try gate.targetIDs() }
+        return try target.retrying { try gate.targetIDs(orAmong: marks.joined()) }
     }
 
     private func load() throws {

@@ -31,7 +31,7 @@ final class MirrorSession {
     /// Refuses to start, before anything is changed, if a selected topic cannot be created or holds other data.
     func check() throws -> (inventory: MirrorInventory, missingACLs: Int) {
         try topics.requireMirrorSupport()
-        let inventory = try MirrorInventory(link, selecting: filter)
+        var inventory = try MirrorInventory(link, selecting: filter)
         for pattern in filter.unmatched(by: inventory.topics.map(\.name)) {
             report.warnOnce("no topic matches --topic '\(pattern)' yet")
         }
@@ -53,6 +53,7 @@ final class MirrorSession {
         }
         for problem in problems { link.host.write(error: "error: \(problem)") }
         if !problems.isEmpty { throw MirrorError("nothing was copied") }
+        if let registry = schemas?.plannedRegistry { inventory.insert(registry) }
         return (inventory, try acls?.copy(validateOnly: true) ?? 0)
     }
 

@@ -78,8 +78,7 @@ struct MirrorSettings {
 
     /// A group can have configs before it exists. Kafka lists them since 4.1 (KIP-1142).
     private func configuredGroups() throws -> [String] {
-        var request = ListConfigResourcesRequest()
-        request.resourceTypes = [AdminRequests.groupResource]
+        let request = ListConfigResourcesRequest(resourceTypes: [AdminRequests.groupResource])
         let call = MessageCall(request, versionMin: 1, versionMax: 1)
         var names: [String] = []
         try report.tolerating("configs of groups that do not exist yet were not copied") {

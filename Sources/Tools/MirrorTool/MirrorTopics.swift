@@ -23,7 +23,7 @@ final class MirrorTopics {
 
     /// These name the source's brokers, or describe its storage or its registry.
     private static let localPrefixes: [String] = [
-        "leader.replication.", "follower.replication.", "remote.", "local.retention.", "mirror.",
+        "leader.replication.", "follower.replication.", "remote.", "local.retention.", "mirror.", "balancer.",
         TopicProperties.schemaRegistryManaged.name,
     ]
     /// These decide which records a topic accepts and keeps. They are copied also where the source inherits them:
@@ -85,10 +85,8 @@ final class MirrorTopics {
             batches[batches.count - 1].append(topic)
         }
         for batch in batches where !batch.isEmpty {
-            var request = CreateTopicsRequest()
-            (request.timeoutMs, request.validateOnly) = (
-                Int32(clamping: target.link.timeoutMs / 2), validateOnly
-            )
+            var request = CreateTopicsRequest(
+                timeoutMs: Int32(clamping: target.link.timeoutMs / 2), validateOnly: validateOnly)
             request.topics = batch.map { topic in
                 // During a reassignment a partition has more replicas than usual.
                 let factor =
@@ -104,6 +102,7 @@ final class MirrorTopics {
                     validateOnly: validateOnly
                 ).topics[0]
             }
+            if replicationFactor == nil { try warnOfSingleReplicas(in: request) }
             for result in try target.call(request).topics {
                 let code = ErrorCode.of(result.errorCode)
                 // The next inventory shows whose topic it is.
@@ -116,6 +115,15 @@ final class MirrorTopics {
             }
         }
         return problems
+    }
+
+    private func warnOfSingleReplicas(in request: CreateTopicsRequest) throws {
+        let names = request.topics.filter { $0.replicationFactor == 1 }.map(\.name)
+        guard let first = names.first, try target.metadata().brokers.count > 1 else { return }
+        let others = names.count > 1 ? " and \(names.count - 1) more" : ""
+        report.warnOnce(
+            "topic \(first)\(others) will have replication factor 1, as on the source, although the target has more brokers; "
+                + "pass --replication-factor, or raise it later with 'needletail topic alter'")
     }
 
     /// - Returns: whether any topic has grown.
@@ -179,6 +187,10 @@ final class MirrorTopics {
             else { continue }
             // Kafka's default of 1 is no decision to weaken the target's.
             if !config.isOverride, name == "min.insync.replicas", config.value == "1" { continue }
+            // Lifting the protection prepares a deletion, which is not copied either.
+            if name == TopicProperties.deletionProtection.name, !config.value.lowercased().contains("true") {
+                continue
+            }
             do {
                 try ConfigCatalogue.topic.validate(name, config.value)
                 wanted[name] = config.value

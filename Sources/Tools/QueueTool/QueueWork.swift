@@ -77,6 +77,7 @@ struct QueueWork: ParsableCommand {
                 try prepare(group, queues), try queues.deliveryLimit(of: group)
             )
         }
+        settings.awaitsStartSetting = settings.onlyTopicID == nil
         // Each command takes three descriptors.
         if concurrency > 200 { _ = nt_raise_descriptor_limit() }
         let session = WorkerSession(cluster: try connection.settings(clientID: "needletail-work"), settings) {

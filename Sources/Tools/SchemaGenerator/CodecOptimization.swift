@@ -12,6 +12,7 @@ enum CodecOptimization {
     /// Responses that monitoring tools request for all topics at once, and that an event loop encodes.
     private static let large: [String] = [
         "DescribeConfigsResponse", "DescribeLogDirsResponse", "DescribeTopicPartitionsResponse",
+        "DescribeLoadResponse",
     ]
 
     static func attribute(forMessage name: String) -> String {

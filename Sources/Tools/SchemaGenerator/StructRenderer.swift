@@ -14,11 +14,22 @@ struct StructRenderer {
         out.line()
         out.line("package init() {}")
         out.line()
+        renderMemberwiseInit(&out)
         renderRead(&out)
         out.line()
         renderSize(&out)
         out.line()
         renderWrite(&out)
+    }
+
+    /// Swift's own memberwise initializer is not visible outside the module.
+    private func renderMemberwiseInit(_ out: inout SourceText) {
+        guard !structure.fields.isEmpty else { return }
+        let parameters = structure.fields.map { "\(declared($0)): \(swiftType($0)) = \(initialValue($0))" }
+        out.block("package init(\(parameters.joined(separator: ", ")))") { out in
+            out.lines(structure.fields.map { "self.\($0.name) = \(declared($0))" })
+        }
+        out.line()
     }
 
     // MARK: What read, size and write share

@@ -10,7 +10,7 @@ struct Start: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Start a broker from a configuration file or the environment.",
         discussion: """
-            The file uses Kafka's property names; see docs/configuration.md. The broker prints one line to \
+            The file uses Kafka's property names; see docs/reference/configuration.md. The broker prints one line to \
             standard output when it is ready. Logs go to standard error. SIGTERM or SIGINT starts a controlled \
             shutdown, and a second signal exits immediately.
 

@@ -11,7 +11,7 @@ struct Simulate: ParsableCommand {
         discussion: """
             The seed determines the cluster size, the client requests and the faults. The same seed \
             always gives the same run and the same digest. A run that violates an invariant prints its seed, its \
-            options and the last 100 trace lines, with one column per broker. See docs/simulator.md.
+            options and the last 100 trace lines, with one column per broker. See docs/internals/simulator.md.
 
             Examples:
               simulate --seed 42 --trace

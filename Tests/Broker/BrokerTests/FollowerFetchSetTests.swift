@@ -21,7 +21,7 @@ struct FollowerFetchSetTests {
 
     @Test func `a stream continues after its last response until it is stopped or moved`() {
         let set = FetchSet(follower: 2)
-        func request(_ offset: Offset, _ stream: ReplicaStream) -> [Offset] {
+        func request(_ offset: Offset, _ stream: FetchContinuation) -> [Offset] {
             _ = set.set(.init(topic: .name("orders"), index: 0, fetchOffset: offset, stream: stream))
             return set.takeQueue().map { slot in
                 let from = set[slot].readOffset

@@ -29,12 +29,17 @@ private func quorum(
 }
 
 struct ClusterDiagnosisTests {
-    private func diagnose(_ change: (inout ClusterDiagnosis.Facts) -> Void) -> ClusterDiagnosis {
+    private var healthy: ClusterDiagnosis.Facts {
         var facts = ClusterDiagnosis.Facts()
         facts.brokers = [1, 2, 3]
         facts.quorum = quorum(voter: replica(3))
         facts.topics["t"] = .init(partitions: [.init(leader: 1, replicas: [1, 2, 3], isr: [1, 2, 3])])
         facts.minInSync["t"] = 2
+        return facts
+    }
+
+    private func diagnose(_ change: (inout ClusterDiagnosis.Facts) -> Void) -> ClusterDiagnosis {
+        var facts = healthy
         change(&facts)
         return ClusterDiagnosis(facts)
     }
@@ -45,6 +50,36 @@ struct ClusterDiagnosisTests {
     }
 
     @Test func `a healthy cluster has no findings`() { #expect(codes { _ in } == []) }
+
+    @Test func `a dead broker causes only the problems that it explains`() {
+        func roots(isr: [Int32]) -> [String] {
+            let diagnosis = diagnose {
+                ($0.fenced, $0.running, $0.quorum) = ([3], [1, 2], quorum(voter: replica(3, heardAt: 0)))
+                $0.topics["t"]?.partitions[0].isr = isr
+            }
+            return zip(diagnosis.problems, diagnosis.causes).compactMap { $1 == nil ? $0.code : nil }
+        }
+        #expect(roots(isr: [1, 2]) == ["fenced_broker"])
+        #expect(
+            roots(isr: [1]) == ["fenced_broker", "under_min_isr_partitions", "under_replicated_partitions"])
+    }
+
+    @Test func `a node can stop only while the others are known to be healthy`() {
+        func obstacles(_ change: (inout ClusterDiagnosis.Facts) -> Void) -> [String] {
+            var facts = healthy
+            facts.running = [1, 2, 3]
+            change(&facts)
+            return StopCheck(facts, acceptsUnavoidable: true).obstacles(toStopping: [1]).map(\.code)
+        }
+        #expect(obstacles { _ in } == [])
+        #expect(obstacles { $0.quorum = nil } == ["no_quorum"])
+        #expect(obstacles { $0.quorum = quorum(voter: replica(4, heardAt: 0)) } == ["quorum_at_risk"])
+        #expect(obstacles { $0.quorum = quorum(observer: replica(3, heardAt: 0)) } == ["min_isr_at_risk"])
+        #expect(obstacles { $0.running = [1, 2] } == ["quorum_at_risk", "min_isr_at_risk"])
+        #expect(obstacles { $0.topics["t"]?.partitions[0].isr = [1, 2] } == ["min_isr_at_risk"])
+        #expect(obstacles { $0.topics["t"]?.partitions[0].isr = [2, 3] } == [])
+        #expect(obstacles { $0.minInSync = [:] } == ["unchecked_topics"])
+    }
 
     @Test func `saved records that may have been acknowledged are a problem of their broker`() {
         var tails = DescribeClusterResponse.UnresolvedTails()

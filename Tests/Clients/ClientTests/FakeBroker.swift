@@ -22,36 +22,30 @@ struct FakeBroker {
     /// Offers the lowest versions only, and knows no ApiVersions 3 (KIP-511).
     var isOld = false
     var metadata: MetadataResponse?
+    /// Assigns partition 0 to a share group's member, and never responds to its fetch.
+    var servesQueues: Bool = false
+    /// With nil, it does not respond to DescribeConfigs.
+    var knowsQueueStart: Bool? = false
+    var configsError: ErrorCode = .none
 
     init(partitions: Int) { logs = Array(repeating: Log(), count: partitions) }
 
     /// - Returns: the answer's frame without its length.
     mutating func answer(_ frame: [UInt8]) throws -> [UInt8]? {
-        let span = frame.span.bytes.extracting(4..<frame.count)
-        var at = 0
-        let key = try readInt16(span, &at)
-        let version = try readInt16(span, &at)
-        let correlationID = try readInt32(span, &at)
-        _ = try readNullableString(span, &at, flexible: false)
+        let request = try FakeRequest(frame)
+        let (key, version, correlationID) = (request.key, request.version, request.correlationID)
         seen.append(key)
-        func reply<R: RequestMessage>(_ type: R.Type, _ body: (R) -> R.Response) throws -> [UInt8] {
-            let flexible = version >= R.flexibleFrom
-            if flexible { try skipTags(span, &at) }
-            let response = body(try R(span, &at, version: version))
-            let header = withUnsafeBytes(of: correlationID.bigEndian, Array.init)
-            return header + (flexible && key != 18 ? [0] : []) + response.encoded(version: version)
-        }
         switch key {
         case 18 where isOld && version > 0:
             var refusal = ApiVersionsResponse()
             refusal.errorCode = ErrorCode.unsupportedVersion.rawValue
             return withUnsafeBytes(of: correlationID.bigEndian, Array.init) + refusal.encoded(version: 0)
-        case 18: return try reply(ApiVersionsRequest.self) { _ in versions() }
-        case 3: return try reply(MetadataRequest.self) { _ in metadata ?? makeMetadata(partitions: Int32(logs.count)) }
+        case 18: return try request.reply(ApiVersionsRequest.self) { _ in versions() }
+        case 3: return try request.reply(MetadataRequest.self) { _ in metadata ?? makeMetadata(partitions: Int32(logs.count)) }
         case 22:
             lastProducerID += 1
             let id = lastProducerID
-            return try reply(InitProducerIdRequest.self) { request in
+            return try request.reply(InitProducerIdRequest.self) { request in
                 var response = InitProducerIdResponse()
                 // An empty transactional id is not none.
                 if request.transactionalId == "" { response.errorCode = ErrorCode.invalidRequest.rawValue }
@@ -60,17 +54,36 @@ struct FakeBroker {
             }
         case 0:
             var copy = self
-            let bytes = try reply(ProduceRequest.self) { copy.produce($0) }
+            let bytes = try request.reply(ProduceRequest.self) { copy.produce($0) }
             self = copy
             return bytes
-        case 1: return try reply(FetchRequest.self) { fetch($0) }
-        case 2: return try reply(ListOffsetsRequest.self) { listOffsets($0) }
+        case 1: return try request.reply(FetchRequest.self) { fetch($0) }
+        case 2: return try request.reply(ListOffsetsRequest.self) { listOffsets($0) }
+        case 10 where servesQueues:
+            var response = FindCoordinatorResponse()
+            response.coordinators = [.init()]
+            response.coordinators[0].nodeId = 1
+            return try request.reply(FindCoordinatorRequest.self) { _ in response }
         case 10:
             var response = FindCoordinatorResponse()
             response.nodeId = 1
-            return try reply(FindCoordinatorRequest.self) { _ in response }
-        case 24: return try reply(AddPartitionsToTxnRequest.self) { _ in AddPartitionsToTxnResponse() }
-        case 26: return try reply(EndTxnRequest.self) { _ in EndTxnResponse() }
+            return try request.reply(FindCoordinatorRequest.self) { _ in response }
+        case 24: return try request.reply(AddPartitionsToTxnRequest.self) { _ in AddPartitionsToTxnResponse() }
+        case 26: return try request.reply(EndTxnRequest.self) { _ in EndTxnResponse() }
+        case 32 where knowsQueueStart != nil:
+            var (response, config) = (DescribeConfigsResponse(), DescribeConfigsResponse.DescribeConfigsResourceResult())
+            (config.name, config.configSource) = ("share.auto.offset.reset", knowsQueueStart == true ? 8 : 5)
+            response.results = [.init()]
+            response.results[0].configs = [config]
+            response.results[0].errorCode = configsError.rawValue
+            return try request.reply(DescribeConfigsRequest.self) { _ in response }
+        case 76:
+            var (response, topic) = (ShareGroupHeartbeatResponse(), ShareGroupHeartbeatResponse.TopicPartitions())
+            (topic.topicId, topic.partitions) = (makeMetadata(partitions: 1).topics[0].topicId, [0])
+            (response.memberEpoch, response.heartbeatIntervalMs) = (1, 5000)
+            response.assignment = ShareGroupHeartbeatResponse.Assignment()
+            response.assignment?.topicPartitions = [topic]
+            return try request.reply(ShareGroupHeartbeatRequest.self) { _ in response }
         default: return nil
         }
     }
@@ -80,8 +93,9 @@ struct FakeBroker {
         let ranges: [(Int16, Int16)] =
             isOld
             ? [(0, 3), (1, 4), (2, 1), (3, 0), (18, 0), (22, 0)]
-            : [(0, 13), (1, 17), (2, 10), (3, 13), (10, 3), (18, 4), (22, 5), (24, 3), (26, 3)]
-        response.apiKeys = ranges.map { key, max in
+            : [(0, 13), (1, 17), (2, 10), (3, 13), (10, servesQueues ? 4 : 3), (18, 4), (22, 5), (24, 3), (26, 3)]
+        let queueRanges: [(Int16, Int16)] = servesQueues ? [(32, 4), (76, 1), (78, 1)] : []
+        response.apiKeys = (ranges + queueRanges).map { key, max in
             var api = ApiVersionsResponse.ApiVersion()
             api.apiKey = key
             api.maxVersion = max

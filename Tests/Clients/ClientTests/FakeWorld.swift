@@ -11,6 +11,9 @@ struct FakeWorld<Machine: ClientMachine> {
     var breaksPerMille = 0
     var refusesConnections = false
     var deadPorts: Set<Int32> = []
+    /// These respond instead of `broker`, by port.
+    var otherBrokers: [Int32: FakeBroker] = [:]
+    private var ports: [LinkID: Int32] = [:]
     private(set) var connects = 0
     private var wake = Instant.distantFuture
     private var chance: SeededGenerator
@@ -32,6 +35,7 @@ struct FakeWorld<Machine: ClientMachine> {
             case .connect(let link, _, let port):
                 let refusesConnections = refusesConnections || deadPorts.contains(port)
                 connects += 1
+                ports[link] = port
                 if !refusesConnections { open.insert(link) }
                 push(refusesConnections ? .closed(link) : .opened(link))
             case .send(let link, let frame): push(.request(link, frame))
@@ -60,6 +64,11 @@ struct FakeWorld<Machine: ClientMachine> {
         return true
     }
 
+    mutating func advance(forMs ms: Int64) throws {
+        let end = now.adding(milliseconds: ms)
+        while now < end, try advance() {}
+    }
+
     private mutating func step(_ event: LinkEvent) {
         if event == .woke { wake = .distantFuture }
         run(client.step(event, at: now))
@@ -76,7 +85,7 @@ struct FakeWorld<Machine: ClientMachine> {
         case .request(let link, let frame):
             guard open.contains(link) else { return }
             if breaks() { return cut(link) }
-            guard let answer = try broker.answer(frame) else { return }
+            guard let answer = try otherBrokers[ports[link]!]?.answer(frame) ?? broker.answer(frame) else { return }
             if breaks() { return cut(link) }
             push(.answer(link, answer))
         case .answer(let link, let frame):

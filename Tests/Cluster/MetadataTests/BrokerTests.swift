@@ -175,7 +175,7 @@ struct BrokerTests {
         try replaceDisks(of: [3], &cluster)
         #expect(try cluster.partition("a").leader == .none)
         #expect(try cluster.partition("a").directories[0] == ReplicaDirectory.emptied)
-        try cluster.run(.electLeaders([PartitionName(topic: "a", partition: 0)], unclean: true))
+        try cluster.run(.electLeaders([TopicPartition(topic: "a", partition: 0)], unclean: true))
         #expect(try cluster.partition("a").leader == 1)
         let place = DirectoryAssignment(partition: try cluster.key("a"), directory: UUID128(high: 5, low: 3))
         try cluster.run(.setDirectories(3, epoch: cluster.epoch(3), [place]))
@@ -201,7 +201,7 @@ struct BrokerTests {
         for id in [1, 2] as [BrokerID] { try cluster.fence(id) }
         try replaceDisks(of: [1, 2], &cluster)
         #expect(try cluster.partition("a").leader == .none)
-        try cluster.run(.electLeaders([PartitionName(topic: "a", partition: 0)], unclean: true))
+        try cluster.run(.electLeaders([TopicPartition(topic: "a", partition: 0)], unclean: true))
         #expect(try cluster.partition("a").leader == 1)
         for id in [1, 2] as [BrokerID] {
             let place = DirectoryAssignment(partition: try cluster.key("a"), directory: UUID128(high: 5, low: UInt64(id.value)))

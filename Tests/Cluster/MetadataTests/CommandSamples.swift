@@ -76,7 +76,7 @@ enum CommandSamples {
                 + "000007000000090200000001000000000000010200000002ffffffffffffffff01"
         ),
         (.reassignPartitions([Reassignment(topic: "a", partition: 2, replicas: [1, 3])], allowsFactorChange: true), "1200010161000000020102000000010000000301"),
-        (.electLeaders([PartitionName(topic: "a", partition: 2)], unclean: true), "1300010101610000000201"),
+        (.electLeaders([TopicPartition(topic: "a", partition: 2)], unclean: true), "1300010101610000000201"),
         (.strainDirectories(3, epoch: 258, full: [topic], strained: []), "1400000000030000000000000102010102030405060708090a0b0c0d0e0f1000"),
         (.updateFeatures([FeatureUpdate(name: "f", level: 3, allowsDowngrade: true)], validateOnly: true), "150001016600030101"),
     ]

@@ -4,7 +4,7 @@ import Controller
 import Foundation
 import Metadata
 
-/// Renders the generated sections of `docs/configuration.md`.
+/// Renders the generated sections of `docs/reference/configuration.md`.
 enum ConfigurationPage {
     /// A broker property belongs to the theme with the longest matching prefix, unless it is a topic default.
     private static let themes: [(name: String, prefixes: [String])] = [
@@ -20,7 +20,7 @@ enum ConfigurationPage {
         ("storage", ["log.", "cordoned.", "num.recovery."]),
         ("compaction", ["log.cleaner."]),
         ("tiering", ["remote."]),
-        ("replication", ["replica.", "leader.", "follower.", "auto.leader."]),
+        ("replication", ["replica.", "leader.", "follower.", "auto.leader.", "balancer."]),
         ("quorum", ["controller.", "metadata.", "broker.", "clock."]),
         ("topic-defaults", ["num.partitions", "default.", "auto.create.", "delete.topic."]),
         ("groups", ["group.", "offset", "share.", "errors."]),

@@ -10,7 +10,7 @@ struct ConfigurationPageTests {
         .deletingLastPathComponent()
 
     @Test func `the generated sections are current`() throws {
-        let file = root.appendingPathComponent("docs/configuration.md")
+        let file = root.appendingPathComponent("docs/reference/configuration.md")
         var page = try String(contentsOf: file, encoding: .utf8)
         var stale: [String] = []
         for (name, text) in ConfigurationPage.sections {
@@ -22,7 +22,7 @@ struct ConfigurationPageTests {
         if ProcessInfo.processInfo.environment["UPDATE_DOCS"] == "1" {
             try page.write(to: file, atomically: true, encoding: .utf8)
         } else {
-            #expect(stale.isEmpty, "docs/configuration.md is stale. Run this test with UPDATE_DOCS=1.")
+            #expect(stale.isEmpty, "configuration.md is stale. Run this test with UPDATE_DOCS=1.")
         }
     }
 
@@ -68,7 +68,7 @@ struct ConfigurationPageTests {
         let sources = try brokerSources(excluding: paths)
         var declared: [String: String] = [:]
         for source in sources {
-            guard let list = try matches(#"package enum (\w+Properties) "#, in: source).first?[0] else {
+            guard let list = try matches(#"package enum (\w+Properties)\b"#, in: source).first?[0] else {
                 continue
             }
             for match in try matches(#"let (\w+): Setting<[^"]*"([^"]+)""#, in: source) {
@@ -85,11 +85,12 @@ struct ConfigurationPageTests {
         // `GroupConfig` and `ShareConfig` name these only to hold them back during an upgrade.
         names.subtract(["consumer", "share", "streams"].map { "\($0).assignor.offload.enable" })
         names.remove("share.assignment.interval.ms")
+        // These are read only to refuse them.
+        names.subtract(["file", "private.key.file"].map { "sasl.oauthbearer.assertion.\($0)" })
         for name in names {
             for catalogue in catalogues { names.formUnion(catalogue[name]?.synonyms.map(\.name) ?? []) }
         }
-        // Built at run time by `SASLOAuthReader` and `ConfigLimit`.
-        names.formUnion(["id", "secret"].map { "sasl.oauthbearer.client.credentials.client.\($0)" })
+        // Built at run time by `ConfigLimit`.
         for kind in ["consumer", "share", "streams"] {
             for name in names where name.hasPrefix("\(kind).") {
                 names.formUnion(

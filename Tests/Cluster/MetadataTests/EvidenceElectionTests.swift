@@ -226,6 +226,8 @@ struct EvidenceElectionTests {
         try cluster.run(
             .reassignPartitions([.init(topic: "t", partition: 0, replicas: [1])], allowsFactorChange: true))
         for time: Int64 in [0, 5000] { try cluster.report(1, [:], atMs: time) }
+        #expect(try cluster.partition("t").leader == .none)
+        try cluster.report(3, [:], atMs: 5000)
         #expect(try cluster.partition("t").isMoving)
         try cluster.run(
             .setDirectories(

@@ -51,4 +51,13 @@ struct MetadataVersionTests {
         try cluster.restart(1)
         #expect(try cluster.reloadedImage().storageEpochs == [Cluster.directory(1): epoch])
     }
+
+    @Test func `a running broker advances its storage epoch`() throws {
+        var cluster = try Cluster.replicated()
+        let (epoch, directory) = (cluster.epoch(1), Cluster.directory(1))
+        let command = MetadataCommand.advanceStorageEpoch(
+            1, epoch: epoch, directories: [directory], to: epoch + 7)
+        try cluster.run(MetadataCommand(decoding: command.encode()))
+        #expect(cluster.image.storageEpochs == [directory: epoch + 7])
+    }
 }

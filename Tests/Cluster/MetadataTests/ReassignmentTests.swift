@@ -79,7 +79,7 @@ struct ReassignmentTests {
     @Test func `the preferred replica leads on demand, if it is in sync`() throws {
         var cluster = try cluster([1, 2])
         func elect(unclean: Bool = false) throws -> ErrorCode? {
-            let reply = try cluster.run(.electLeaders([PartitionName(topic: "a", partition: 0)], unclean: unclean))
+            let reply = try cluster.run(.electLeaders([TopicPartition(topic: "a", partition: 0)], unclean: unclean))
             guard case .partitionsAnswered(let answers) = reply else { return nil }
             return answers[0].error?.code
         }

@@ -4,6 +4,8 @@ import Server
 import Testing
 import Znodes
 
+@testable import MetadataLog
+
 struct QuorumSettingsTests {
     private func problems(_ text: String) -> [String] {
         do throws(SettingsProblems) {
@@ -29,7 +31,7 @@ struct QuorumSettingsTests {
         let settings = try load("listeners=PLAINTEXT://127.0.0.1:9092")
         #expect(settings.broker.quorum == QuorumSettings())
         #expect(settings.broker.quorum.isAlone)
-        #expect(settings.broker.zookeeper == ZooKeeperSettings())
+        #expect(CoordinationSettings(settings.broker) == CoordinationSettings())
         #expect(settings.controllerListeners == [])
         #expect(settings.zookeeperListeners == [])
         #expect(settings.withoutEffect == [])
@@ -183,7 +185,7 @@ struct QuorumSettingsTests {
     @Test func `a super digest is checked and never shown`() throws {
         let name = "zookeeper.DigestAuthenticationProvider.superDigest"
         let digest = "super:xQJmxLMiHGwaqBvst5y6rkB6HQs="
-        #expect(try load("\(name)=\(digest)").broker.zookeeper.superDigest == digest)
+        #expect(try load("\(name)=\(digest)").broker[ZnodeProperties.superDigest] == digest)
         for bad in ["super:secret", "secret", "root:xQJmxLMiHGwaqBvst5y6rkB6HQs="] {
             let found = problems("\(name)=\(bad)")
             #expect(found.count == 1)
@@ -203,18 +205,18 @@ struct QuorumSettingsTests {
             zookeeper.extendedTypesEnabled=false
             """)
         #expect(settings.zookeeperListeners.map(\.address) == ["127.0.0.1:2181", "[::1]:2182"])
-        let zookeeper = settings.broker.zookeeper
+        let zookeeper = CoordinationSettings(settings.broker)
         #expect(zookeeper.sessionTimeoutMinMs == 1000)
         #expect(zookeeper.sessionTimeoutMaxMs == 10_000)
         #expect(settings.zookeeperConnectionsPerAddressMax == .max)
         #expect(settings.broker[ZnodeProperties.commands] == ["*"])
         #expect(ZnodeProperties.commands.defaultValue == ["srvr"])
-        #expect(zookeeper.skipsACLs)
-        #expect(!zookeeper.areExtendedTypesEnabled)
+        #expect(settings.broker[ZnodeProperties.skipACL] == "yes")
+        #expect(!settings.broker[ZnodeProperties.extendedTypesEnabled])
         // Bounds of their own, and as much as the protocol can say.
-        #expect(try load("zookeeper.minSessionTimeout=1").broker.zookeeper.sessionTimeoutMinMs == 1)
+        #expect(try CoordinationSettings(load("zookeeper.minSessionTimeout=1").broker).sessionTimeoutMinMs == 1)
         #expect(
-            try load("zookeeper.tickTime=2147483647").broker.zookeeper.sessionTimeoutMaxMs == Int64(Int32.max)
+            try CoordinationSettings(load("zookeeper.tickTime=2147483647").broker).sessionTimeoutMaxMs == Int64(Int32.max)
         )
     }
 

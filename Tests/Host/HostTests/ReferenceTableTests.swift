@@ -22,7 +22,7 @@ struct ReferenceTableTests {
                 range.count == 1 ? "\(range.lowerBound)" : "\(range.lowerBound)–\(range.upperBound)"
             rows.append("| \(api.name) | \(api.rawValue) | \(versions) |")
         }
-        try expectTable("apis", in: "compatibility.md", toBe: rows)
+        try expectTable("apis", in: "reference/compatibility.md", toBe: rows)
     }
 
     @Test func `the metric table lists every exported metric`() throws {
@@ -32,7 +32,7 @@ struct ReferenceTableTests {
             let suffix = labels.isEmpty ? "" : "{\(labels.joined(separator: ","))}"
             rows.append("| `\(name)\(suffix)` | \(kind) | \(help) |")
         }
-        try expectTable("metrics", in: "monitoring.md", toBe: rows)
+        try expectTable("metrics", in: "reference/metrics.md", toBe: rows)
     }
 
     @Test func `alerts and example queries name exported metrics`() throws {
@@ -42,7 +42,7 @@ struct ReferenceTableTests {
                     Substring(metric.name + $0)
                 }
             })
-        let page = try String(contentsOf: url(of: "monitoring.md"), encoding: .utf8)
+        let page = try String(contentsOf: url(of: "reference/metrics.md"), encoding: .utf8)
         let tables = page.components(separatedBy: "\n\n").filter { $0.contains("PromQL |") }
         try #require(!tables.isEmpty)
         for row in tables.flatMap({ $0.split(separator: "\n").dropFirst(2) }) {

@@ -4,6 +4,7 @@ import Principals
 import Testing
 import Vocabulary
 
+@testable import SecurityConfiguration
 @testable import Server
 
 struct SASLSettingsTests {
@@ -39,7 +40,7 @@ struct SASLSettingsTests {
         let login =
             logsIn
             ? sasl.login(
-                mechanismProperty: "sasl.mechanism.inter.broker.protocol", listener: "A")
+                mechanismProperty: SecurityProperties.mechanismInterBrokerProtocol, listener: "A")
             : nil
         let services = sasl.finish(reader: &reader)
         return Outcome(

@@ -175,7 +175,6 @@ struct BatchTests {
             #expect(found?.timestamp.milliseconds == times[index])
         }
         #expect(try firstRecord(atOrAfter: 71, in: bytes, header: header, limit: 1 << 20) == nil)
-        #expect(try maxTimestampRecord(in: bytes, header: header, limit: 1 << 20)?.offset == 1002)
 
         let appended = try patched(bytes) { header in
             header.attributes |= 8

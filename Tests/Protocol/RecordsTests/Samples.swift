@@ -140,9 +140,3 @@ func firstRecord(
 ) throws -> (offset: Offset, timestamp: Timestamp)? {
     try firstRecord(atOrAfter: timestamp, in: batch.span.bytes, header: header, limit: limit)
 }
-
-func maxTimestampRecord(
-    in batch: [UInt8], header: BatchHeader, limit: Int
-) throws -> (offset: Offset, timestamp: Timestamp)? {
-    try maxTimestampRecord(in: batch.span.bytes, header: header, limit: limit)
-}

@@ -82,10 +82,6 @@ struct VarintTests {
                 let zigzag = written(varlongSize(signed)) { writeVarlong(signed, $0, &$1) }
                 at = 0
                 #expect(try readVarlong(zigzag.span.bytes, &at) == signed)
-                let short = Int32(truncatingIfNeeded: signed)
-                let shortZigzag = written(varintSize(short)) { writeVarint(short, $0, &$1) }
-                at = 0
-                #expect(try readVarint(shortZigzag.span.bytes, &at) == short)
             }
         }
     }
@@ -95,9 +91,9 @@ struct VarintTests {
             as [(UInt32, Int32)])
     func `signed varints are zigzag`(raw: UInt32, value: Int32) throws {
         let bytes = written(uvarintSize(raw)) { writeUVarint(raw, $0, &$1) }
-        #expect(written(varintSize(value)) { writeVarint(value, $0, &$1) } == bytes)
+        #expect(written(varlongSize(Int64(value))) { writeVarlong(Int64(value), $0, &$1) } == bytes)
         var at = 0
-        #expect(try readVarint(bytes.span.bytes, &at) == value)
+        #expect(try readVarlong(bytes.span.bytes, &at) == Int64(value))
     }
 
     @Test(

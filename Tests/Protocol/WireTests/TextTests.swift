@@ -165,6 +165,5 @@ struct HeaderTests {
         var at = 0
         #expect(try RequestHeader(bytes.span.bytes, &at, version: 2) == header)
         #expect(at == bytes.count)
-        #expect(try RequestHeader.peek(bytes.span.bytes, at: 0) == (18, 3, 7))
     }
 }

@@ -45,16 +45,20 @@ struct SwarmTests {
         #expect(pairs[.fault("kill"), .action(.trim)] == 0 && pairs[.action(.trim), .action(.trim)] == 2)
     }
 
-    @Test func `commands drain brokers, re-create topics and report the status`() throws {
+    @Test(arguments: [
+        ([OperatorAction.drain, .status, .recreate], 4000), ([.canStop, .deleteProtected], 2000),
+    ])
+    func `the operator's commands run against a simulated cluster`(actions: [OperatorAction], ms: Int) throws
+    {
         var options = SimulationOptions(seed: 1)
         let settings = [
-            "base=minimal", "voters=1", "brokers=4", "topic=re-created", "actions=drain,status,recreate",
-            "adminPauseMs=60", "faultyMs=4000",
+            "base=minimal", "voters=1", "brokers=4", "topic=re-created",
+            "actions=" + actions.map(\.rawValue).joined(separator: ","), "adminPauseMs=60", "faultyMs=\(ms)",
         ]
         for text in settings { try #require(OptionSetting(text)).apply(to: &options) }
         let result = Simulation(seed: 1, options: options).run()
         #expect(result.failure == nil)
-        for action in [OperatorAction.drain, .status, .recreate] {
+        for action in actions {
             #expect(result.pairs[.action(action), .action(action)] == 1, "\(action)")
         }
     }

@@ -92,7 +92,7 @@ struct CheckpointsTests {
         }
     }
 
-    /// Decision 0011: what is known of a log must not vouch for records that took the place of others.
+    /// What is known of a log must not vouch for records that took the place of others.
     @Test(arguments: 0..<8 as Range<UInt64>)
     func `a log that was cut and has grown again is recovered, wherever the power fails`(seed: UInt64) throws {
         var config = LogConfig()

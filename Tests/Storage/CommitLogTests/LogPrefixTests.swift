@@ -31,4 +31,38 @@ struct LogPrefixTests {
         try stored.stop()
         #expect(try StoredPartition(disk).log.startOffset == 0)
     }
+
+    @Test func `a cancelled eviction leaves no start offset in the checkpoint`() throws {
+        let stored = try StoredPartition(SimulatedDisk())
+        try stored.append(14)
+        try stored.checkpoint()
+        let checkpoints = try #require(stored.log.checkpoints)
+        try checkpoints.willDelete(partition, topicID, below: 12)
+        try stored.log.cancelEviction()
+        #expect(checkpoints.marks(of: partition, topicID).startOffset == 0)
+        try stored.stop()
+    }
+
+    @Test func `batches before the start are served again only if their epochs match`() throws {
+        let stored = try StoredPartition(SimulatedDisk())
+        let log = stored.log
+        for offset in Int64(0)..<3 {
+            var builder = BatchBuilder()
+            builder.append(timestamp: 0, key: nil, value: [1])
+            var batch = builder.finish()
+            batch.withUnsafeMutableBytes { stamp($0, baseOffset: offset, leaderEpoch: Int32(offset)) }
+            _ = try log.appendAsFollower(batch, now: 0)
+        }
+        _ = try log.evict(before: 2, now: 0)
+        try #require(log.firstSegmentOffset == 0)
+        let epochs = (Int32(0)..<3).map { (epoch: LeaderEpoch($0), start: Offset(Int64($0))) }
+
+        #expect(throws: LogError.self) {
+            try log.verifyHiddenBatches(from: 0, expected: [epochs[0], epochs[2]])
+        }
+        try log.verifyHiddenBatches(from: 0, expected: epochs)
+        try log.lowerStart(to: 0)
+        #expect(epochs.map { log.reader.history.epoch(at: $0.start) } == epochs.map(\.epoch))
+        try stored.stop()
+    }
 }

@@ -65,6 +65,26 @@ struct SegmentTailTests {
         #expect((20_000...40_000).contains(mostUsed) && budget.usedBytes == 0)
     }
 
+    @Test func `writeback covers the whole pages that the file has, once`() throws {
+        let log = try makeLog(SimulatedDisk())
+        var cursor = WritebackCursor()
+        func next() -> Range<Int64>? {
+            cursor.advance(in: log.reader)
+            return cursor.take()?.range
+        }
+        try log.append(all: [records(200)], budget: TailBudget(bytesMax: 1 << 20))
+        #expect(next() == nil)
+        try log.tail?.flush()
+        #expect(next() == 0..<40960)
+        try log.append(records(10))
+        #expect(next() == nil)
+        try log.append(records(190))
+        #expect(next() == 40960..<81920)
+        try log.rollNow(0)
+        try log.append(records(200))
+        #expect(next() == 0..<40960)
+    }
+
     @Test func `a full disk rejects an append before the tail takes it`() throws {
         let (disk, budget) = (SimulatedDisk(), TailBudget(bytesMax: 1 << 20))
         let log = try makeLog(disk)

@@ -13,8 +13,8 @@ private struct Bench {
     let disk = SimulatedDisk()
     let journal: Journal
 
-    init(bytesMax: Int64 = 64 << 12) throws {
-        journal = try Journal.begin(disk, path, id: id, settings: Journal.Settings(bytesMax: bytesMax))
+    init(bytesMax: Int64 = 64 << 12, initialBytesMax: Int64 = .max) throws {
+        journal = try Journal.begin(disk, path, id: id, settings: Journal.Settings(bytesMax: bytesMax, initialBytesMax: initialBytesMax))
     }
 
     /// - Returns: the number of the write that will hold it.
@@ -31,12 +31,12 @@ private struct Bench {
 
     /// Writes all there is to write, and has it on the disk.
     @discardableResult
-    func write() throws -> [(upTo: UInt64, waiting: UInt64)] {
+    func write(now: Instant? = nil) throws -> [(upTo: UInt64, waiting: UInt64)] {
         var ended: [(upTo: UInt64, waiting: UInt64)] = []
-        while let (write, ticket) = journal.nextWrite() {
+        while let (write, ticket) = journal.nextWrite(now: now) {
             try disk.write([write.bytes], to: write.file, at: write.position)
             try disk.sync(.file(write.file))
-            ended.append(journal.ended(ticket))
+            ended.append(journal.ended(ticket, now: now))
         }
         try grow()
         return ended
@@ -173,6 +173,36 @@ struct JournalTests {
         try bench.release()
         while !bench.journal.takeRoundDue(mayGrow: true) { try append() }
         #expect(growthKeepsUp ? offset > 128 : offset < 32)
+    }
+
+    @Test(arguments: [(1, 512 << 10), (200, 256 << 10)] as [(Int64, Int64)])
+    func `only a high throughput raises the size limit`(intervalMs: Int64, size: Int64) throws {
+        let bench = try Bench(bytesMax: 512 << 10, initialBytesMax: 256 << 10)
+        try bench.grow()
+        var first: Int64 = 0
+        for offset in 0..<110 as Range<Int64> {
+            try #require(bench.append(offset, bytes: 20_000) != nil)
+            try bench.write(now: Instant(nanoseconds: 0).adding(milliseconds: offset * intervalMs))
+            guard bench.journal.takeRoundDue(mayGrow: true) else { continue }
+            try bench.release()
+            first = offset
+        }
+        #expect(try bench.disk.sizeOf(path) == size)
+        #expect(try bench.read().offsets == Array(first..<110))
+    }
+
+    @Test func `a round stops pausing long before the journal is full`() throws {
+        let bench = try Bench()
+        func append() throws {
+            try #require(bench.append(0) != nil)
+            try bench.write()
+        }
+        while !bench.journal.takeRoundDue(mayGrow: true) { try append() }
+        #expect(bench.journal.isRoundAhead(progress: 0.1))
+        for _ in 0..<4 { try append() }
+        #expect(!bench.journal.isRoundAhead(progress: 0.4) && bench.journal.isRoundAhead(progress: 0.6))
+        for _ in 0..<4 { try append() }
+        #expect(!bench.journal.isRoundAhead(progress: 1))
     }
 
     @Test func `it is gone round, and never over what is needed`() throws {

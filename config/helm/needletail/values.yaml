@@ -1,4 +1,7 @@
-# See docs/kubernetes.md. Resources are named after the release.
+# See docs/operate/kubernetes.md. Resources are named after the release.
+
+# For the `condition` of a parent chart's dependency.
+enabled: true
 
 image: localhost/needletail:latest
 imagePullPolicy: IfNotPresent
@@ -13,6 +16,7 @@ replicas: 3
 voters: 3
 
 # Broker properties, such as `num.partitions: 6`. They replace the chart's own.
+# For a new cluster, `balancer.mode: full` is a good choice.
 config: {}
 # More environment variables, in the format of a container's `env`.
 extraEnv: []
@@ -34,8 +38,25 @@ podSecurityContext:
   seccompProfile:
     type: RuntimeDefault
 podAnnotations: {}
+podLabels: {}
 nodeSelector: {}
 tolerations: []
+# Replaces the default, which prefers a different node for each broker.
+affinity: {}
+priorityClassName: ""
+extraVolumes: []
+extraVolumeMounts: []
+
+serviceAccount:
+  create: false
+  # With `create`, the default is the release's name.
+  name: ""
+  annotations: {}
+
+# The StatefulSet's, such as `type: OnDelete`.
+updateStrategy: {}
+# How long an upgrade, and each pod that is told to stop, waits for `needletail cluster can-stop`. 0 turns both checks off.
+stopCheckSeconds: 240
 
 tls:
   # Naming a Secret enables TLS on every port.

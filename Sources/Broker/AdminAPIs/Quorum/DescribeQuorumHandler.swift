@@ -9,13 +9,13 @@ import Vocabulary
 
 /// DescribeQuorum (55): the leader, the voters and their progress. Source: KIP-595, KIP-836, KIP-853.
 struct DescribeQuorumHandler: AnyBrokerHandler {
+    typealias Request = DescribeQuorumRequest
+
     let quorum: QuorumMember
 
-    static func accesses(of request: DescribeQuorumRequest, version: Int16) -> [Access] {
-        [Access(.describe, .cluster)]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [Access(.describe, .cluster)] }
 
-    func handle(_ request: DescribeQuorumRequest, _ reply: Reply<DescribeQuorumResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard
             request.topics.allSatisfy({ $0.partitions.isEmpty || $0.topicName == TopicName.clusterMetadata }),
             request.topics.flatMap(\.partitions).map(\.partitionIndex) == [0]
@@ -25,28 +25,23 @@ struct DescribeQuorumHandler: AnyBrokerHandler {
         }
     }
 
-    private static func unknownPartitions(in request: DescribeQuorumRequest) -> DescribeQuorumResponse {
-        var response = DescribeQuorumResponse()
+    private static func unknownPartitions(in request: Request) -> Response {
+        var response = Response()
         response.topics = request.topics.map { asked in
-            var topic = DescribeQuorumResponse.TopicData()
-            topic.topicName = asked.topicName
+            var topic = Response.TopicData(topicName: asked.topicName)
             topic.partitions = asked.partitions.map { partition in
-                var result = DescribeQuorumResponse.PartitionData()
-                (result.partitionIndex, result.errorCode) = (
-                    partition.partitionIndex, ErrorCode.unknownTopicOrPartition.rawValue
-                )
-                return result
+                .init(
+                    partitionIndex: partition.partitionIndex,
+                    errorCode: ErrorCode.unknownTopicOrPartition.rawValue)
             }
             return topic
         }
         return response
     }
 
-    private static func response(_ result: QuorumReply, _ config: BrokerConfig, version: Int16)
-        -> DescribeQuorumResponse
-    {
-        var response = DescribeQuorumResponse()
-        var partition = DescribeQuorumResponse.PartitionData()
+    private static func response(_ result: QuorumReply, _ config: BrokerConfig, version: Int16) -> Response {
+        var response = Response()
+        var partition = Response.PartitionData()
         switch result {
         case .described(let quorum):
             (partition.leaderId, partition.leaderEpoch) = (quorum.leader.value, quorum.term.value)
@@ -59,31 +54,24 @@ struct DescribeQuorumHandler: AnyBrokerHandler {
             (partition.errorCode, partition.errorMessage) = (code.rawValue, message)
         case .done: invariantFailed("the DescribeQuorum result has no description")
         }
-        var topic = DescribeQuorumResponse.TopicData()
-        (topic.topicName, topic.partitions) = (TopicName.clusterMetadata, [partition])
-        response.topics = [topic]
+        response.topics = [.init(topicName: TopicName.clusterMetadata, partitions: [partition])]
         return response
     }
 
-    private static func node(of voter: Voter, _ config: BrokerConfig) -> DescribeQuorumResponse.Node {
-        var listener = DescribeQuorumResponse.Listener()
-        (listener.name, listener.host, listener.port) = (
-            config.quorum.endpoint?.listener ?? "CONTROLLER", voter.host, voter.port
-        )
+    private static func node(of voter: Voter, _ config: BrokerConfig) -> Response.Node {
+        var listener = Response.Listener(
+            name: config.quorum.endpoint?.listener ?? "CONTROLLER", host: voter.host, port: voter.port)
         // A single broker may have no controller listener, and then serves the controller's clients on its own.
         if voter.host.isEmpty, let own = config.endpoints.first {
             (listener.host, listener.port) = (own.host, UInt16(clamping: own.port))
         }
-        var node = DescribeQuorumResponse.Node()
-        (node.nodeId, node.listeners) = (voter.key.id.value, [listener])
-        return node
+        return Response.Node(nodeId: voter.key.id.value, listeners: [listener])
     }
 
     private static func state(of replica: QuorumDescription.Replica, version: Int16)
-        -> DescribeQuorumResponse.ReplicaState
+        -> Response.ReplicaState
     {
-        var state = DescribeQuorumResponse.ReplicaState()
-        (state.replicaId, state.logEndOffset) = (replica.key.id.value, replica.logEnd.value)
+        var state = Response.ReplicaState(replicaId: replica.key.id.value, logEndOffset: replica.logEnd.value)
         if version >= 2 { state.replicaDirectoryId = replica.key.directory }
         (state.lastFetchTimestamp, state.lastCaughtUpTimestamp) = (
             replica.lastHeard.milliseconds, replica.lastCaughtUp.milliseconds

@@ -1,5 +1,5 @@
 package import Partitions
-import Synchronization
+package import Synchronization
 package import Vocabulary
 
 /// What a data loop counts, in plain integers. Published a few times a second as a copy, so counting costs no lock.
@@ -19,6 +19,8 @@ package struct LoopCounters: Sendable {
     package var fetchBytes: UInt64 = 0
     /// Record batch bytes taken from partitions' leaders.
     package var copiedBytes: UInt64 = 0
+    /// The part of `fetchBytes` that replication streams have sent.
+    package var streamedBytes: UInt64 = 0
     /// Offsets below the high watermark that followers on this broker truncated.
     package var committedRecordsTruncated: UInt64 = 0
     /// Offsets above it that they truncated after an unclean election. A follower's high watermark lags, most of all after a crash.
@@ -50,7 +52,8 @@ package struct LoopCounters: Sendable {
 
     /// How often anything was counted that a scrape should not miss.
     package var changes: UInt64 {
-        requestCount &+ copiedBytes &+ committedRecordsTruncated &+ possiblyCommittedRecordsTruncated &+ truncationsRefused &+ replicasRecopied
+        requestCount &+ copiedBytes &+ streamedBytes &+ committedRecordsTruncated &+ possiblyCommittedRecordsTruncated &+ truncationsRefused &+ replicasRecopied
+            &+ connectionsOpened &+ connectionsClosed &+ connectionsMoved
     }
     private var requestCount: UInt64 = 0
 
@@ -161,6 +164,9 @@ package final class Metrics: Sendable {
     package let clientTraffic = ClientTraffic()
     package let topicClients = TopicClients()
     package let history = TrafficHistory()
+    package let backlogs: BacklogHistory = BacklogHistory()
+    /// How long the latest records that bypassed the journal waited for their fsync.
+    package let fileSyncWaitNanoseconds: Atomic<Int64> = Atomic(0)
     
     package init() {}
 

@@ -9,6 +9,9 @@ package final class TrafficHistory: Sendable {
         package var fetchedBytes: Int64 = 0
         /// Of Produce requests.
         package var latency: LatencyHistogram = LatencyHistogram()
+        package var phases: ProducePhases = ProducePhases()
+        /// How long commits waited for each follower, summed over the partitions.
+        package var followerWaitMs: [BrokerID: Int64] = [:]
 
         package init() {}
 
@@ -17,6 +20,8 @@ package final class TrafficHistory: Sendable {
             producedRecords &+= other.producedRecords
             fetchedBytes &+= other.fetchedBytes
             latency.merge(other.latency)
+            phases.add(other.phases)
+            followerWaitMs.merge(other.followerWaitMs, uniquingKeysWith: &+)
         }
 
         /// Moves a fraction of the bytes and records to a new sample.
@@ -30,18 +35,34 @@ package final class TrafficHistory: Sendable {
         }
     }
 
+    /// Seconds since the broker started. Nanoseconds of many concurrent requests would overflow within months.
+    package struct Waits: Sendable {
+        package var byPhase: [String: Double] = ProducePhases.names.reduce(into: [:]) { $0[$1] = 0 }
+        package var byFollower: [BrokerID: Double] = [:]
+    }
+
     package static let secondsMax: Int = 300
     /// The newest seconds are not complete yet, and brokers' clocks differ.
     private static let slotCount: Int64 = Int64(secondsMax) + 10
 
     /// By Unix time in seconds, modulo `slotCount`.
     private let slots: Mutex<[Int64: (second: Int64, sample: Sample)]> = Mutex([:])
+    private let sums: Mutex<Waits> = Mutex(Waits())
 
     package init() {}
+
+    package var waits: Waits { sums.withLock { $0 } }
 
     /// Splits a report that spans the start of a second. Otherwise a steady load would seem to vary by a quarter.
     /// - Parameter durationMs: at most 1000.
     package func add(_ sample: Sample, endingAt time: Timestamp, durationMs: Int64) {
+        if sample == Sample() { return }
+        sums.withLock { sums in
+            for (name, value) in zip(ProducePhases.names, sample.phases.values) {
+                sums.byPhase[name, default: 0] += Double(value) / 1e9
+            }
+            for (id, ms) in sample.followerWaitMs { sums.byFollower[id, default: 0] += Double(ms) / 1000 }
+        }
         var sample = sample
         let (second, earlierMs) = (time.milliseconds / 1000, durationMs - time.milliseconds % 1000)
         if earlierMs > 0 { add(sample.take(Double(earlierMs) / Double(durationMs)), to: second - 1) }

@@ -1,21 +1,20 @@
 package import CommitLog
 package import Metadata
-import Synchronization
 package import Vocabulary
 
 /// What tiered storage may do with a replica.
 package struct PartitionTier {
     fileprivate let partition: Partition
 
-    package var state: TierState { partition.standing.withLock { $0.tier } }
+    package var state: TierState { partition.withState { $0.tier } }
 
     package var log: RemoteLogState? { state.log }
     package var isTiered: Bool { state.isTiered }
-    package var isRestoring: Bool { partition.standing.withLock { $0.tier.isRestoring && $0.reader != nil } }
+    package var isRestoring: Bool { partition.withState { $0.tier.isRestoring && !$0.isOffline } }
 
     /// The first offset that consumers can read, wherever it is stored.
     package var logStart: Offset {
-        partition.standing.withLock { $0.tier.logStart(local: $0.reader?.startOffset ?? 0) }
+        partition.withReader { $0.tier.logStart(local: $1?.startOffset ?? 0) }
     }
 
     /// The committed bytes that are not uploaded, as an estimate.
@@ -30,15 +29,15 @@ package struct PartitionTier {
         min(log?.start ?? 0, partition.highWatermark) > partition.reader?.startOffset ?? Offset(.max)
     }
 
-    package func update(_ log: RemoteLogState?) { partition.standing.withLock { $0.tier.log = log } }
+    package func update(_ log: RemoteLogState?) { partition.withState { $0.tier.log = log } }
 
     /// A compaction that has begun still finishes.
     package func holdCompaction(_ holds: Bool) {
-        partition.standing.withLock { $0.tier.holdsCompaction = holds }
+        partition.withState { $0.tier.holdsCompaction = holds }
     }
 
     /// While the bucket may be lost, the local records may be the only copy.
-    package func holdEviction(_ holds: Bool) { partition.standing.withLock { $0.tier.holdsEviction = holds } }
+    package func holdEviction(_ holds: Bool) { partition.withState { $0.tier.holdsEviction = holds } }
 
     /// Whether the leader epoch of the last upload proves that the local records up to it are the committed ones.
     package var matchesUploads: Bool {
@@ -50,18 +49,21 @@ package struct PartitionTier {
     /// That needs the certainty that its records before the leader's start are the committed ones.
     package func noteLeaderStart(_ start: Offset) {
         let matches = matchesUploads
-        partition.standing.withLock { standing in
-            if start <= standing.tier.log?.start ?? 0 { standing.tier.leaderStart = 0 }
-            guard standing.tier.hasRemoteRecords, start > standing.tier.log?.start ?? 0,
-                standing.reader?.endOffset ?? 0 >= start,
+        partition.withReader { state, reader in
+            if start <= state.tier.log?.start ?? 0 { state.tier.leaderStart = 0 }
+            guard state.tier.hasRemoteRecords, start > state.tier.log?.start ?? 0,
+                reader?.endOffset ?? 0 >= start,
                 matches
-                    || standing.highWatermark >= start
-                        && (standing.isInSync
-                            || standing.uncleanEpoch == nil && standing.unverifiedEpoch == nil)
+                    || state.highWatermark >= start
+                        && (state.membership.isInSync
+                            || state.membership.uncleanEpoch == nil
+                                && state.membership.unverifiedEpoch == nil)
             else { return }
-            standing.tier.leaderStart = start
+            state.tier.leaderStart = start
         }
     }
+
+    package func markStartChecked() { partition.withState { $0.tier.isStartChecked = true } }
 
     // MARK: - Blocking
 
@@ -77,6 +79,8 @@ package struct PartitionTier {
             let limit =
                 Canary.evictsBeforeUpload.isChosen
                 ? highWatermark : min(state.log?.evictableEnd ?? 0, highWatermark)
+            // Only a local retention takes a timestamp in the future for expired.
+            let latestTime = log.config.evictsUploadedRecords ? latestTime : Timestamp(milliseconds: .max / 2)
             let end = try log.evictionEnd(now: time, latestTime: latestTime, upTo: limit)
             return (
                 state.holdsEviction ? deleted : max(deleted, end),
@@ -87,9 +91,12 @@ package struct PartitionTier {
 
     package func evict(before offset: Offset, now: Timestamp) throws(Partition.Failure) -> [DeletedSegment] {
         try partition.withLog { log, highWatermark throws(LogError) in
-            // The config may have changed since the offset was chosen.
-            let end = log.config.tiering?.downloads == true ? min(offset, self.log?.start ?? 0) : offset
-            return end <= highWatermark && !isRestoring ? try log.evict(before: end, now: now) : []
+            // The config and the remote log may have changed since the offset was chosen and checkpointed.
+            let limit = log.config.tiering?.downloads == true ? self.log?.start : self.log?.evictableEnd
+            let end = Canary.evictsBeforeUpload.isChosen ? offset : min(offset, limit ?? 0)
+            let deleted = end <= highWatermark && !isRestoring ? try log.evict(before: end, now: now) : []
+            if log.startOffset < offset { try log.cancelEviction() }
+            return deleted
         }
     }
 
@@ -110,13 +117,13 @@ package struct PartitionTier {
     /// How many offsets this replica, or the leader that it last heard from, has only in the bucket. It is -1 while
     /// the replica also lacks the newest of them, as after a restore.
     package var evictedCount: Int64 {
-        partition.standing.withLock { standing in
-            guard !standing.tier.isRestoring,
-                standing.reader?.endOffset ?? -1 >= standing.tier.log?.requiredEnd ?? 0
+        partition.withReader { state, reader in
+            guard !state.tier.isRestoring,
+                reader?.endOffset ?? -1 >= state.tier.log?.requiredEnd ?? 0
             else { return -1 }
-            guard standing.tier.hasRemoteRecords, let start = standing.tier.log?.start else { return 0 }
-            let leaderStart = standing.role == .leader ? 0 : standing.tier.leaderStart
-            return max(0, max(standing.reader?.startOffset ?? 0, leaderStart) - start)
+            guard state.tier.hasRemoteRecords, let start = state.tier.log?.start else { return 0 }
+            let leaderStart = state.isLeader ? 0 : state.tier.leaderStart
+            return max(0, max(reader?.startOffset ?? 0, leaderStart) - start)
         }
     }
 
@@ -131,14 +138,24 @@ package struct PartitionTier {
     }
 
     /// Blocks.
+    package func verifyHiddenBatches(from start: Offset, expected: [(epoch: LeaderEpoch, start: Offset)])
+        throws(Partition.Failure)
+    {
+        try partition.withLog { log, _ throws(LogError) in
+            guard !isRestoring else { throw .stale }
+            try log.verifyHiddenBatches(from: start, expected: expected)
+        }
+    }
+
+    /// Blocks.
     /// - Returns: the loops to wake.
     package func extendBackwards(_ body: (Log) throws(LogError) -> Void) throws(Partition.Failure) -> UInt64 {
         try partition.withLog { log, _ throws(LogError) in
-            guard !isRestoring, log.config.tiering?.downloads == true else { throw .stale }
+            guard !isRestoring, log.config.tiering != nil else { throw .stale }
             try body(log)
-            return partition.standing.withLock { standing in
-                standing.durable.filesSynced(upTo: min(log.syncedOffset, log.endOffset))
-                return standing.durableMoved() | standing.startMoved(to: log.startOffset)
+            return partition.withState { state in
+                let synced = state.filesSynced(upTo: min(log.syncedOffset, log.endOffset))
+                return synced.wake | state.startMoved(to: log.startOffset)
             }
         }
     }
@@ -159,6 +176,27 @@ package struct PartitionTier {
         }
     }
 
+    /// Like a follower, it saves the records if there is space for them.
+    /// - Parameter mustSave: no election has given them up, so they stay if they cannot be saved.
+    /// - Returns: why they were not saved.
+    package func saveAndTruncate(to offset: Offset, mustSave: Bool, in epoch: LeaderEpoch, now: Timestamp)
+        throws(Partition.Failure) -> LogError?
+    {
+        var failure: LogError?
+        try restoring(in: epoch) { log throws(LogError) in
+            do throws(LogError) {
+                _ = try SavedTailWriter(log).save(from: offset, mayBeAcknowledged: true, now: now)
+            } catch {
+                if mustSave {
+                    throw .unfitting("cannot save records that the bucket may have lost: \(error)")
+                }
+                failure = error
+            }
+            try log.truncate(to: offset, now: now)
+        }
+        return failure
+    }
+
     package func appendRestored(_ batches: [UInt8], spansStart: Bool, in epoch: LeaderEpoch, now: Timestamp)
         throws(Partition.Failure)
     {
@@ -173,13 +211,13 @@ package struct PartitionTier {
 
     /// The next `become` decides again whether the replica may lead.
     package func endRestore(in epoch: LeaderEpoch) {
-        partition.standing.withLock { standing in
-            guard standing.tier.isRestoring, standing.leaderEpoch == epoch,
-                let end = standing.reader?.endOffset
+        partition.withReader { state, reader in
+            guard state.tier.isRestoring, state.leaderEpoch == epoch,
+                let end = reader?.endOffset
             else { return }
-            standing.tier.isRestoring = false
+            state.tier.isRestoring = false
             // Nothing waits at a replica without a leader.
-            _ = standing.follow(highWatermark: standing.tier.log?.requiredEnd ?? 0, logEnd: end)
+            _ = state.follow(highWatermark: state.tier.log?.requiredEnd ?? 0, logEnd: end)
         }
     }
 
@@ -190,9 +228,9 @@ package struct PartitionTier {
             guard isRestoring, partition.leaderEpoch == epoch else { throw .stale }
             let end = log.endOffset
             defer {
-                partition.standing.withLock { standing in
-                    standing.endMoved(from: end, of: log)
-                    _ = standing.startMoved(to: log.startOffset)
+                partition.withState { state in
+                    state.endMoved(from: end, of: log)
+                    _ = state.startMoved(to: log.startOffset)
                 }
             }
             try body(log)

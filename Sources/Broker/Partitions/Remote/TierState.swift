@@ -19,6 +19,7 @@ package struct TierState {
     package var isRestoring: Bool = false
     var holdsCompaction: Bool = false
     var holdsEviction: Bool = false
+    var isStartChecked: Bool = false
 
     var isUsed: Bool { box != nil }
 
@@ -35,6 +36,12 @@ package struct TierState {
 
     /// The manifest decides, because a broker's default `cleanup.policy` can change under it.
     var isTiered: Bool { box?.value.manifest.map { !$0.isBackup } ?? isConfigured }
+
+    /// Whether a log with this start may have left records to a bucket that no longer has them.
+    func needsCheck(ofStart start: Offset) -> Bool {
+        guard let box, !isStartChecked else { return false }
+        return !hasRemoteRecords && start > box.value.start
+    }
 
     package func logStart(local: Offset) -> Offset {
         guard let start = box?.value.start else { return local }

@@ -28,9 +28,9 @@ struct ConsumerFetches {
             let limit = max(0, min(bytesMax - found.byteCount, Int(set[slot].maxBytes)))
             let read = reader.read(
                 slot, of: wait, maxBytes: limit, minOneBatch: found.byteCount + wait.forwarded.byteCount == 0)
-            let entry = set[slot]
+            let (fetchOffset, isDenied) = (set[slot].fetchOffset, set[slot].decision == .denied)
             loop.counters.fetchLooks += 1
-            if read.error != .none, let (leader, topic) = leaderToForward(entry, read.error, wait) {
+            if read.error != .none, let (leader, topic) = leaderToForward(set[slot], read.error, wait) {
                 found.remote.append((leader, slot, topic))
                 continue
             }
@@ -41,13 +41,13 @@ struct ConsumerFetches {
                 if isServed { served.append(slot) } else { set.enqueue(slot) }
                 continue
             }
-            if let lookUp = read.lookUp, let partition = entry.partition {
+            if let lookUp = read.lookUp, let partition = set[slot].partition {
                 found.lookUps.append(
-                    FetchLookUp(slot: slot, partition: partition, offset: entry.fetchOffset, lookUp: lookUp))
+                    FetchLookUp(slot: slot, partition: partition, offset: fetchOffset, lookUp: lookUp))
                 set.enqueue(slot)
                 continue
             }
-            if entry.partition == nil && read.error != .notLeaderOrFollower || entry.decision == .denied {
+            if read.error != .notLeaderOrFollower && set[slot].partition == nil || isDenied {
                 // It may be created or permitted soon, so the request keeps waiting for the other partitions.
                 unknownCount += 1
                 set.enqueue(slot)
@@ -55,19 +55,22 @@ struct ConsumerFetches {
                 continue
             }
             found.seen.append((slot, read.highWatermark))
-            let bytes = read.slice?.byteCount ?? 0
-            let hasMore = read.error == .none && entry.fetchOffset < read.bound
+            let slice = read.slice.map {
+                (bytes: $0.byteCount, isFull: $0.isCut, hasSuccessor: $0.hasSuccessor)
+            }
+            let bytes = slice?.bytes ?? 0
+            let hasMore = read.error == .none && fetchOffset < read.bound
             found.byteCount += bytes
-            filledBytes += read.slice?.isCut ?? hasMore ? max(limit, bytes) : bytes
+            filledBytes += slice?.isFull ?? hasMore ? max(limit, bytes) : bytes
             let isUrgent = read.error != .none || read.diverging != nil || read.preferredReplica != .none
             // A closed segment will not grow, so waiting cannot add bytes.
-            if isUrgent || read.slice?.hasSuccessor == true { found.isDue = true }
-            if isUrgent || read.slice != nil || wait.isIncremental && entry.isNews(read) {
+            if isUrgent || slice?.hasSuccessor == true { found.isDue = true }
+            if isUrgent || slice != nil || wait.isIncremental && set[slot].isNews(read) {
                 found.parts.append(FetchFound.Part(slot: slot, read: read))
             } else if !hasMore {
                 continue
             }
-            if read.slice == nil { set.enqueue(slot) } else { served.append(slot) }
+            if slice == nil { set.enqueue(slot) } else { served.append(slot) }
         }
         for slot in served { set.enqueue(slot) }
         if filledBytes >= wait.minBytes || unknownCount == set.count { found.isDue = true }

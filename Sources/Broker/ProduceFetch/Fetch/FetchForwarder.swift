@@ -62,19 +62,15 @@ struct FetchForwarder {
             wait.maxBytes / (byLeader.count + (found.byteCount > 0 ? 1 : 0)), wait.connection.outputMax)
         let mayWait = !found.isDue && found.lookUps.isEmpty && !wait.forwarded.hasResponse && !wait.isHurried
         for leader in byLeader.keys.sorted() {
-            var request = FetchRequest()
-            request.maxWaitMs = mayWait ? Int32(clamping: max(0, (wait.deadline - loop.now) / 1_000_000)) : 0
-            (request.minBytes, request.maxBytes) = (
-                Int32(clamping: min(wait.minBytes, share)), Int32(clamping: share)
-            )
-            request.isolationLevel = wait.isolation == .readCommitted ? 1 : 0
+            var request = FetchRequest(
+                maxWaitMs: mayWait ? Int32(clamping: max(0, (wait.deadline - loop.now) / 1_000_000)) : 0,
+                minBytes: Int32(clamping: min(wait.minBytes, share)), maxBytes: Int32(clamping: share),
+                isolationLevel: wait.isolation == .readCommitted ? 1 : 0)
             var slots: [ForwardedFetch.Slot] = []
             for (_, slot, topic) in byLeader[leader]! {
                 let entry = wait.set[slot]
                 if slots.last?.topic != entry.topic {
-                    var next = FetchRequest.FetchTopic()
-                    (next.topic, next.topicId) = (topic.name, topic.id)
-                    request.topics.append(next)
+                    request.topics.append(FetchRequest.FetchTopic(topic: topic.name, topicId: topic.id))
                 }
                 request.topics[request.topics.count - 1].partitions.append(FetchRequest.FetchPartition(entry))
                 slots.append(ForwardedFetch.Slot(slot: slot, topic: entry.topic, index: entry.index))

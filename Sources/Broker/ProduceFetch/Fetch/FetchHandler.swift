@@ -18,6 +18,7 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
     private let loop: LoopEnvironment
     private let connections: ClientConnections
     private let writer: PartitionWriter
+    private let streams: LeaderStreams
     private let watches: FetchWatches
     private let sessions: FetchSessions
     private let authorizer: FetchAuthorizer?
@@ -28,8 +29,10 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
     private let responder: FetchResponder
 
     package init(
-        loop: LoopEnvironment, connections: ClientConnections, peers: PeerConnections, writer: PartitionWriter
+        loop: LoopEnvironment, connections: ClientConnections, peers: PeerConnections,
+        writer: PartitionWriter, streams: LeaderStreams
     ) {
+        self.streams = streams
         self.loop = loop
         self.connections = connections
         self.writer = writer
@@ -56,6 +59,7 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
                 request.connection, "Closed a connection whose Fetch request has too many partitions.",
                 [("partitions", "\(fetch.partitions.count)")])
         }
+        if fetch.opensStream { return openStream(request, fetch) }
         if fetch.replicaID != -1, authorizer?.mayActAsReplica(request.context) == false {
             return deny(request, fetch, .topicAuthorizationFailed)
         }
@@ -92,6 +96,24 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
 
     package func flush() {}
 
+    private func openStream(_ request: InPlaceRequest, _ fetch: FetchRequestFrame) {
+        let (connection, context) = (request.connection, request.context)
+        let isAuthorized = { [authorizer] in authorizer?.mayActAsReplica(context) ?? true }
+        guard context.origin.kind == .peer, isAuthorized() else {
+            return responder.respondEmpty(to: request, .clusterAuthorizationFailed)
+        }
+        // A stream cannot move, so its connection does that first.
+        connection.targetLoop = connection.client.affinity.place(
+            on: loop.broker.loopLoads.preferred, from: loop.id)
+        guard connection.targetLoop == nil else {
+            return responder.respondEmpty(to: request, .fetchSessionIdNotFound)
+        }
+        responder.respondEmpty(to: request, .none)
+        streams.open(
+            connection, follower: BrokerID(fetch.replicaID), epoch: fetch.replicaEpoch,
+            isAuthorized: isAuthorized)
+    }
+
     private static func set(of fetch: FetchRequestFrame, follower: BrokerID?) -> FetchSet {
         let set = FetchSet(follower: follower)
         for partition in fetch.partitions { _ = set.set(partition) }
@@ -110,10 +132,12 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
 
     package func partitionAdvanced(_ partition: Partition) {
         if watches.hasFollowers(of: partition) { writer.wakeFollowers(loop.id.bit, of: partition) }
-        resume(woken: watches.wakeConsumers(of: partition))
+        if watches.consumerCount > 0 { resume(woken: watches.wakeConsumers(of: partition)) }
     }
 
-    package func logsGrew(_ partitions: [Partition]) { resume(woken: watches.wakeFollowers(of: partitions)) }
+    package func logsGrew(_ partitions: [Partition]) {
+        if watches.followerCount > 0 { resume(woken: watches.wakeFollowers(of: partitions)) }
+    }
 
     private func resume(woken waits: [FetchWait]) {
         for wait in waits {
@@ -160,7 +184,7 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
         (wait.isLookingUp, wait.connection.client.delayedRequest) = (true, wait)
         let work = FetchWork(found.lookUps, maxBytes: wait.maxBytes)
         let place = WorkPlace(maintaining: found.lookUps.map(\.partition.disk))
-        loop.work.run(work, in: place, for: wait.connection) { [unowned self] in
+        work.run(on: loop, in: place, for: wait) { [unowned self] in
             for result in work.outcomes { wait.lookedUp[result.wanted.slot] = result }
             wait.isLookingUp = false
             resume(wait)

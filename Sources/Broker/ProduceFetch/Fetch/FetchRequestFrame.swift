@@ -17,7 +17,7 @@ struct FetchRequestFrame {
         var durable: Offset?
         /// What it got from `fetchOffset` on makes no sense.
         var isSuspect = false
-        var stream: ReplicaStream?
+        var stream: FetchContinuation?
     }
 
     /// A topic is named by its id from version 13 on.
@@ -32,6 +32,7 @@ struct FetchRequestFrame {
     var minBytes: Int32 = 0
     var maxBytes = Int32.max
     var readCommitted = false
+    var opensStream = false
     /// Where the consumer is; empty: it does not say.
     var rackID = ""
     var sessionID: Int32 = 0
@@ -102,7 +103,7 @@ struct FetchRequestFrame {
         while let tag = try nextTag(frame, &at, &left) {
             if tag.number == ReplicaFetchTag.durable { partition.durable = Offset(try readInt64(frame, &at)) }
             if tag.number == ReplicaFetchTag.suspect { partition.isSuspect = true }
-            if tag.number == ReplicaFetchTag.stream { partition.stream = ReplicaStream(rawValue: try readInt8(frame, &at)) }
+            if tag.number == ReplicaFetchTag.stream { partition.stream = FetchContinuation(rawValue: try readInt8(frame, &at)) }
             at = tag.end
         }
         return partition
@@ -123,6 +124,7 @@ struct FetchRequestFrame {
     private mutating func readTags(_ frame: RawSpan, _ at: inout Int, _ version: Int16) throws(WireError) {
         var left = try readUVarint(frame, &at)
         while let tag = try nextTag(frame, &at, &left) {
+            if tag.number == ReplicaFetchTag.opensStream { opensStream = true }
             if version >= 15, tag.number == 1 {
                 replicaID = try readInt32(frame, &at, "replicaState.replicaId")
                 replicaEpoch = try readInt64(frame, &at, "replicaState.replicaEpoch")

@@ -9,12 +9,14 @@ import Vocabulary
 /// Writes Fetch responses: header bytes, with regions of segment files between them.
 final class FetchResponder {
     private enum Records {
-        case file(FileRegion)
+        case file(LogSlice, Partition)
         case memory(ArraySlice<UInt8>)
     }
 
     private let loop: LoopEnvironment
     private let connections: ClientConnections
+    /// Of the response being written, by their position among its other bytes.
+    private var records: [(at: Int, records: Records)] = []
     private var writer: FrameWriter = FrameWriter()
 
     init(loop: LoopEnvironment, connections: ClientConnections) {
@@ -26,7 +28,6 @@ final class FetchResponder {
         if wait.connection.isClosed { return }
         let (set, flexible) = (wait.set, wait.version >= 12)
         writeHead(wait.context, .none, sessionID: wait.sessionID)
-        var records: [(at: Int, records: Records)] = []
         var (recordBytes, hints, errors) = (0, LeaderHints(), ErrorCounts())
         let runs = Self.runsByTopic(parts, set)
         writer.arrayCount(runs.count, flexible: flexible)
@@ -45,7 +46,7 @@ final class FetchResponder {
                 }
                 writePartitionHead(part, error, wait)
                 if let slice = part.read.slice, let partition = set[part.slot].partition {
-                    records.append((writer.count, .file(FileRegion(slice, on: partition.disk.disk))))
+                    records.append((writer.count, .file(slice, partition)))
                     recordBytes += slice.byteCount
                     count(slice.byteCount, from: partition, for: wait)
                 } else if !part.records.isEmpty {
@@ -64,8 +65,7 @@ final class FetchResponder {
         loop.counters.fetchBytes += UInt64(recordBytes)
         let throttleMs = connections.quotas.chargeFetch(bytes: recordBytes, on: wait.connection)
         if throttleMs > 0 { writer.patchInt32(throttleMs, at: flexible ? 9 : 8) }
-        let buffered = enqueue(
-            records, recordBytes: recordBytes, in: wait.connection.queue(for: wait.sequence))
+        let buffered = enqueue(recordBytes: recordBytes, in: wait.connection.queue(for: wait.sequence))
         // `complete` counts only the buffered bytes.
         wait.connection.usage.responseBytes &+= writer.count + recordBytes - buffered
         connections.complete(wait.context, wait.sequence, on: wait.connection, bytes: buffered, errors)
@@ -89,10 +89,16 @@ final class FetchResponder {
         var errors = ErrorCounts()
         errors.add(error)
         loop.counters.fetchErrors += 1
+        respondEmpty(to: request, error, counting: errors)
+    }
+
+    func respondEmpty(
+        to request: InPlaceRequest, _ error: ErrorCode, counting errors: ErrorCounts = ErrorCounts()
+    ) {
         writeHead(request.context, error, sessionID: 0)
         writer.arrayCount(0, flexible: request.context.version >= 12)
         writer.noTags(flexible: request.context.version >= 12)
-        let buffered = enqueue([], recordBytes: 0, in: request.connection.queue(for: request.sequence))
+        let buffered = enqueue(recordBytes: 0, in: request.connection.queue(for: request.sequence))
         connections.complete(
             request.context, request.sequence, on: request.connection, bytes: buffered, errors)
     }
@@ -111,7 +117,7 @@ final class FetchResponder {
     }
 
     /// - Returns: the bytes that the queue holds in memory for this response.
-    private func enqueue(_ records: [(at: Int, records: Records)], recordBytes: Int, in queue: OutputQueue)
+    private func enqueue(recordBytes: Int, in queue: OutputQueue)
         -> Int
     {
         writer.patchInt32(Int32(writer.count - 4 + recordBytes), at: 0)
@@ -122,12 +128,13 @@ final class FetchResponder {
         for (at, records) in records {
             queue.append(UnsafeRawBufferPointer(rebasing: writer.bytes[written..<at]))
             switch records {
-            case .file(let region): queue.append(region)
+            case .file(let slice, let partition): queue.append(slice, of: partition)
             case .memory(let bytes): bytes.withUnsafeBytes { queue.append($0) }
             }
             written = at
         }
         queue.append(UnsafeRawBufferPointer(rebasing: writer.bytes[written...]))
+        records.removeAll(keepingCapacity: records.count <= 1024)
         return queue.byteCount - before
     }
 

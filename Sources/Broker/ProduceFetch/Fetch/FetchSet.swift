@@ -42,6 +42,10 @@ final class FetchSet {
         var readOffset: Offset { streamOffset ?? fetchOffset }
         /// The histories were compared when the stream began, and a leader does not truncate within its epoch.
         var epochToCompare: LeaderEpoch { streamOffset == nil ? lastFetchedEpoch : .unknown }
+        /// What a read needs. Unlike the entry, it is copied without retains.
+        var cursor: (offset: Offset, epoch: LeaderEpoch, lastEpoch: LeaderEpoch, isStreaming: Bool) {
+            (readOffset, currentLeaderEpoch, epochToCompare, isStreaming)
+        }
 
         /// Whether the client was told otherwise before, records apart.
         func isNews(_ read: Partition.Read) -> Bool {
@@ -60,7 +64,7 @@ final class FetchSet {
     private var slots = [Key: Int]()
     private var free: [Int] = []
     /// To be looked at, in this order; slots that were forgotten since are skipped.
-    private(set) var queue: [Int] = []
+    private var queue = WorkList<Int>()
     /// The fetch that waits for these partitions.
     var wait: FetchWait?
     /// A session can end or move while a request still waits for its set.
@@ -101,6 +105,8 @@ final class FetchSet {
             slot = known
             if follower != nil {
                 if wanted.stream == .stop {
+                    // A repeated report would replace the newer ones of a replication stream.
+                    entries[slot]!.durable = nil
                     rest(slot)
                     return slot
                 }
@@ -203,8 +209,11 @@ final class FetchSet {
 
     /// Takes out all that are to be looked at. Each is quiet from now on, or put back with `enqueue`.
     func takeQueue() -> [Int] {
-        let taken = queue
-        queue = []
+        let taken = queue.take()
+        if taken.allSatisfy({ entries[$0]?.isResting == false }) {
+            for slot in taken { entries[slot]!.isQueued = false }
+            return taken
+        }
         return taken.filter { slot in
             guard entries[slot] != nil else {
                 free.append(slot)

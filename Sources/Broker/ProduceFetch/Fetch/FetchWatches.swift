@@ -16,6 +16,7 @@ final class FetchWatches {
         servesFromFollowers = loop.broker.config.sendsConsumersToTheirRack
     }
 
+    var followerCount: Int { followers.count }
     var consumerCount: Int { consumers.count }
 
     func hasFollowers(of partition: Partition) -> Bool {
@@ -55,14 +56,14 @@ final class FetchWatches {
     func wakeConsumers(of partition: Partition) -> [FetchWait] {
         if consumers.count == 0 { return [] }
         var woken: [FetchWait] = []
-        for (_, interest) in consumers.removeAll(for: partition) { wake(interest, &woken) }
+        consumers.removeAll(for: partition) { wake($0, &woken) }
         return woken
     }
 
     func wakeFollowers(of partitions: [Partition]) -> [FetchWait] {
         var woken: [FetchWait] = []
         for partition in partitions {
-            for (_, interest) in followers.removeAll(for: partition) { wake(interest, &woken) }
+            followers.removeAll(for: partition) { wake($0, &woken) }
         }
         return woken
     }

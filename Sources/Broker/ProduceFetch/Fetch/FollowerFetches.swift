@@ -40,7 +40,7 @@ struct FollowerFetches {
                 end: entry.fetchOffset, durable: durable, start: entry.startOffset,
                 brokerEpoch: wait.replicaEpoch,
                 isBrokerActive: registration.isActive)
-            let result = partition.heard(
+            let result = partition.followerFetched(
                 report, of: follower, currentEpoch: entry.currentLeaderEpoch,
                 lastFetchedEpoch: entry.lastFetchedEpoch, at: loop.now)
             if let proposal = result.proposal { loop.post(.control(proposal)) }
@@ -54,6 +54,7 @@ struct FollowerFetches {
     func collect(for follower: BrokerID, _ wait: FetchWait) -> FetchFound {
         let (set, throttle, now) = (wait.set, loop.broker.throttles.leader, loop.now)
         let throttledUntil = throttle.nextFree(after: now)
+        let moveRates = loop.broker.throttles.moves.rates(to: follower)
         var found = FetchFound()
         set.enqueueDeferred(ifDueAt: now)
         for slot in set.takeQueue() {
@@ -62,8 +63,12 @@ struct FollowerFetches {
                 continue
             }
             let isThrottled = throttle.isLimited && isThrottled(set[slot], follower)
-            if isThrottled, throttledUntil != nil {
-                found.recheckAt = Instant.earliest(found.recheckAt, throttledUntil)
+            let moveRate = moveRates.flatMap { rates in set[slot].partition.flatMap { rates[$0.id] } }
+            // Producers would feel the delay of a new replica that is about to join the ISR.
+            if let until = moveRate?.nextFree(after: now) ?? (isThrottled ? throttledUntil : nil),
+                moveRate == nil || set[slot].partition?.commitsWait(for: follower) != true
+            {
+                found.recheckAt = Instant.earliest(found.recheckAt, until)
                 set.enqueue(slot)
                 continue
             }
@@ -77,6 +82,7 @@ struct FollowerFetches {
             } else if read.slice != nil || read.error != .none || read.diverging != nil {
                 found.byteCount += read.slice?.byteCount ?? 0
                 if isThrottled { throttle.charge(read.slice?.byteCount ?? 0, at: now) }
+                moveRate?.charge(read.slice?.byteCount ?? 0, at: now)
                 found.parts.append(FetchFound.Part(slot: slot, read: read))
                 found.isDue = true
                 set.rest(slot)

@@ -20,23 +20,30 @@ final class PartitionReader {
 
     func read(_ slot: Int, of wait: FetchWait, maxBytes: Int, minOneBatch: Bool) -> Partition.Read {
         if let error = authorizer?.denial(of: slot, in: wait) { return Partition.Read(error: error) }
-        let entry = wait.set[slot]
-        var found = entry.partition.map { read($0, entry, slot, wait, maxBytes, minOneBatch) }
-        if found?.error != ErrorCode.none {
-            // The replica may have been created or replaced since the entry was resolved.
-            let topic = topic(entry.topic)
-            let current = topic?.partition(entry.index)
-            if current !== entry.partition {
-                if let place = entry.place { watches.remove(place, of: wait.set) }
-                (wait.set[slot].place, wait.set[slot].partition) = (nil, current)
-                found = current.map { read($0, entry, slot, wait, maxBytes, minOneBatch) }
-            }
-            if found == nil {
-                return Partition.Read(
-                    error: error(forMissing: entry, in: topic, isFollower: wait.set.follower != nil))
-            }
+        guard let partition = wait.set[slot].partition else {
+            return readReplacement(slot, wait, maxBytes, minOneBatch, previous: nil)
         }
-        return found!
+        let found = read(partition, slot, wait, maxBytes, minOneBatch)
+        if found.error == .none { return found }
+        return readReplacement(slot, wait, maxBytes, minOneBatch, previous: found)
+    }
+
+    /// The replica may have been created or replaced since the entry was resolved.
+    private func readReplacement(
+        _ slot: Int, _ wait: FetchWait, _ maxBytes: Int, _ minOneBatch: Bool, previous: Partition.Read?
+    ) -> Partition.Read {
+        let entry = wait.set[slot]
+        let topic = topic(entry.topic)
+        let current = topic?.partition(entry.index)
+        if current !== entry.partition {
+            if let place = entry.place { watches.remove(place, of: wait.set) }
+            (wait.set[slot].place, wait.set[slot].partition) = (nil, current)
+            if let current { return read(current, slot, wait, maxBytes, minOneBatch) }
+        } else if let previous {
+            return previous
+        }
+        return Partition.Read(
+            error: error(forMissing: entry, in: topic, isFollower: wait.set.follower != nil))
     }
 
     func topic(_ key: FetchRequestFrame.TopicKey) -> Topic? {
@@ -47,15 +54,15 @@ final class PartitionReader {
     }
 
     private func read(
-        _ partition: Partition, _ entry: FetchSet.Entry, _ slot: Int, _ wait: FetchWait, _ maxBytes: Int,
-        _ minOneBatch: Bool
+        _ partition: Partition, _ slot: Int, _ wait: FetchWait, _ maxBytes: Int, _ minOneBatch: Bool
     ) -> Partition.Read {
-        if let error = followerError(wait, partition, entry.currentLeaderEpoch) {
+        let cursor = wait.set[slot].cursor
+        if let error = followerError(wait, partition, cursor.epoch) {
             return Partition.Read(error: error)
         }
         var read = partition.read(
-            from: entry.readOffset, maxBytes: maxBytes, minOneBatch: minOneBatch, isolation: wait.isolation,
-            currentEpoch: entry.currentLeaderEpoch, lastFetchedEpoch: entry.epochToCompare,
+            from: cursor.offset, maxBytes: maxBytes, minOneBatch: minOneBatch, isolation: wait.isolation,
+            currentEpoch: cursor.epoch, lastFetchedEpoch: cursor.lastEpoch,
             // An HTTP client expects to read what it has just written, and a follower's high watermark lags.
             followerWillDo: wait.version >= 11 && wait.set.follower == nil && !wait.context.origin.isHTTP,
             // A consumer stays with the follower in its rack for minutes, however far that falls behind.
@@ -66,12 +73,11 @@ final class PartitionReader {
         }
         guard var lookUp = read.lookUp else { return read }
         if wait.minBytes > 1 { lookUp.verified = wait.verified[slot] }
-        lookUp.findsNextOffset = entry.isStreaming
-        read.lookUp = lookUp
+        lookUp.findsNextOffset = cursor.isStreaming
         var outcome = Result(running: lookUp, mayWait: false)
         // The pages that the pool read may have been evicted again.
         if outcome.wouldWait, let known = wait.lookedUp[slot], known.wanted.partition === partition,
-            known.wanted.offset == entry.readOffset
+            known.wanted.offset == cursor.offset
         {
             outcome = known.outcome
             // Earlier partitions have used up the room since.
@@ -79,12 +85,13 @@ final class PartitionReader {
                 outcome = .success(nil)
             }
         }
-        if !outcome.wouldWait { read.found(outcome) }
+        if outcome.wouldWait { read.lookUp = lookUp } else { read.found(outcome) }
         if wait.minBytes > 1, let slice = read.slice { wait.verified[slot] = slice }
-        if read.isDamaged { loop.post(.control(ReplicaFault.suspected(partition, from: entry.readOffset))) }
+        if read.isDamaged { loop.post(.control(ReplicaFault.suspected(partition, from: cursor.offset))) }
         // Clients retry a storage error silently, which is right only if another replica can repair the batch.
         if case .failure(.corrupted) = outcome,
-            loop.topology.image.partition(partition.topicID, entry.index)?.replicas.count == 1
+            loop.topology.image.partition(partition.topicID, partition.id.partition)?.hasSoleCopy(
+                on: loop.nodeID) == true
         {
             read.error = .corruptMessage
         }

@@ -64,7 +64,8 @@ final class FsyncWaits: PartitionObserver {
     func partitionAdvanced(_ partition: Partition) {
         if isEmpty { return }
         // `isPending` also renews the wake-up for the waits that remain.
-        for (_, wait) in waits.removeAll(for: partition, while: { !$0.sync.isPending(waking: loop.id) }) {
+        while let (place, wait) = waits.first(for: partition), !wait.sync.isPending(waking: loop.id) {
+            waits.remove(place)
             wait.waiter.places[ObjectIdentifier(partition)] = nil
             guard wait.waiter.places.isEmpty else { continue }
             remove(wait.waiter)

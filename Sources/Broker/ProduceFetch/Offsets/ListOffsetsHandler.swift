@@ -61,12 +61,9 @@ final class ListOffsetsHandler: APIHandler {
     {
         var response = ListOffsetsResponse()
         response.topics = request.topics.map { asked in
-            var topic = ListOffsetsResponse.ListOffsetsTopicResponse()
-            topic.name = asked.name
+            var topic = ListOffsetsResponse.ListOffsetsTopicResponse(name: asked.name)
             topic.partitions = asked.partitions.map { partition in
-                var result = ListOffsetsResponse.ListOffsetsPartitionResponse()
-                (result.partitionIndex, result.errorCode) = (partition.partitionIndex, error.rawValue)
-                return result
+                .init(partitionIndex: partition.partitionIndex, errorCode: error.rawValue)
             }
             return topic
         }
@@ -109,14 +106,13 @@ final class ListOffsetsHandler: APIHandler {
         var lookUps: [TimestampLookUps.Item] = []
         var tiered: [TieredItem] = []
         for asked in request.topics {
-            var topic = ListOffsetsResponse.ListOffsetsTopicResponse()
-            topic.name = asked.name
+            var topic = ListOffsetsResponse.ListOffsetsTopicResponse(name: asked.name)
             let (known, duplicates) = (
                 loop.topology.topic(named: asked.name), Self.duplicates(in: asked.partitions)
             )
             for wanted in asked.partitions {
-                var result = ListOffsetsResponse.ListOffsetsPartitionResponse()
-                result.partitionIndex = wanted.partitionIndex
+                var result = ListOffsetsResponse.ListOffsetsPartitionResponse(
+                    partitionIndex: wanted.partitionIndex)
                 do throws(ErrorCode) {
                     if duplicates.contains(wanted.partitionIndex) { throw .invalidRequest }
                     if wanted.timestamp < 0, reply.version < Self.firstVersion(of: wanted.timestamp) {

@@ -87,11 +87,9 @@ struct OffsetForLeaderEpochHandler: APIHandler {
     ) -> OffsetForLeaderEpochResponse {
         var response = OffsetForLeaderEpochResponse()
         response.topics = request.topics.map { asked in
-            var topic = OffsetForLeaderEpochResponse.OffsetForLeaderTopicResult()
-            topic.topic = asked.topic
+            var topic = OffsetForLeaderEpochResponse.OffsetForLeaderTopicResult(topic: asked.topic)
             topic.partitions = asked.partitions.map { wanted in
-                var result = OffsetForLeaderEpochResponse.EpochEndOffset()
-                result.partition = wanted.partition
+                var result = OffsetForLeaderEpochResponse.EpochEndOffset(partition: wanted.partition)
                 do throws(ErrorCode) {
                     (result.leaderEpoch, result.endOffset) = try find(asked.topic, wanted)
                 } catch {

@@ -44,7 +44,7 @@ struct DiskAdmission {
     }
 
     /// Retriable if another in-sync replica has space, because that one will soon lead. Otherwise an operator
-    /// must act, and producers fail at once (decision 3).
+    /// must act, and producers fail at once (see docs/internals/replication.md).
     func errorForFullDisk(of partition: Partition) -> ErrorCode {
         let image = loop.topology.image
         guard let state = image.partition(partition.topicID, partition.id.partition),

@@ -21,6 +21,7 @@ final class PendingProduce: CommitWaiter {
         let topic: Int
         var sequence: BatchSequence?
         var error: ErrorCode = .none
+        var isWriteCached: Bool = false
         var message: String?
         var badRecords: [(index: Int32, message: String)] = []
         var baseOffset: Offset = -1

@@ -148,7 +148,9 @@ final class ProduceAppender {
         pending.results[result].startOffset = appended.startOffset
         let end = pending.results[result].baseOffset + Int64(item.header.lastOffsetDelta) + 1
         if pending.acks == -1, !item.isContinued, end > appended.highWatermark {
-            writer.awaitCommit(of: appended, on: partition, upTo: end, pending, tag: result)
+            writer.awaitCommit(
+                of: appended, on: partition, upTo: end, pending, tag: result,
+                timesFsync: !pending.results[result].isWriteCached)
         }
     }
 

@@ -178,6 +178,7 @@ package final class ProduceHandler: InPlaceHandler {
                 try readArrayCount(body.bytes, &at, flexible: flexible, elementSizeMin: 5, "partitionData")
                 ?? 0
             pending.topics.append(PendingProduce.TopicResult(name: name, id: id, end: 0))
+            if pending.results.isEmpty { pending.results.reserveCapacity(min(count, 1024)) }
             // Versions 0 to 2 carry the message formats that Kafka 4 removed.
             let rejection = version < 3 ? .unsupportedVersion : denial(ofTopic: name, id: id, pending)
             for _ in 0..<count {
@@ -219,21 +220,28 @@ package final class ProduceHandler: InPlaceHandler {
         _ body: UnsafeMutableRawBufferPointer, _ at: inout Int, _ pending: PendingProduce
     ) throws(WireError) -> (name: String, id: TopicID, topic: Topic?) {
         if pending.version >= 13 {
-            let id = try readUUID(body.bytes, &at, "topicId")
-            let topic = loop.topology.topic(id: id)
+            let (id, client) = (try readUUID(body.bytes, &at, "topicId"), pending.connection.client)
+            if client.lastProduced?.id != id || client.lastProducedVersion != loop.topology.version {
+                (client.lastProduced, client.lastProducedVersion) = (
+                    loop.topology.topic(id: id), loop.topology.version
+                )
+            }
+            let topic = client.lastProduced
             return (topic?.name ?? "", id, topic)
         }
         let (start, flexible, client) = (at, pending.version >= 9, pending.connection.client)
         if let range = try readStringRange(body.bytes, &at, flexible: flexible, "name"),
             let topic = client.lastProduced,
-            topic.name.utf8.count == range.count, loop.topology.topic(id: topic.id) === topic,
+            topic.name.utf8.count == range.count, client.lastProducedVersion == loop.topology.version,
             topic.name.utf8.elementsEqual(body[range])
         {
             return (topic.name, topic.id, topic)
         }
         at = start
         let name = try readString(body.bytes, &at, flexible: flexible, "name")
-        client.lastProduced = loop.topology.topic(named: name)
+        (client.lastProduced, client.lastProducedVersion) = (
+            loop.topology.topic(named: name), loop.topology.version
+        )
         return (name, client.lastProduced?.id ?? .zero, client.lastProduced)
     }
 
@@ -297,6 +305,7 @@ package final class ProduceHandler: InPlaceHandler {
         if topic.isInternal {
             return reject(.invalidTopicException, "Cannot append to internal topic \(topic.name)")
         }
+        if topic.config.writeCaching { pending.results[result].isWriteCached = true }
         // A client at the wrong broker must learn that first, whatever the state of this disk.
         if let failure = partition.refusalToWrite(
             inSyncMin: pending.acks == -1 ? topic.config.minInSyncReplicas : 0)

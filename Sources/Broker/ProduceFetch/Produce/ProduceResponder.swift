@@ -1,5 +1,6 @@
 import BrokerRuntime
 import Messages
+import Replication
 import Requests
 import Vocabulary
 
@@ -20,7 +21,15 @@ final class ProduceResponder {
     /// Rejects a batch, and remembers that for its producer's next batches.
     func reject(_ pending: PendingProduce, _ result: Int, _ code: ErrorCode, _ message: String? = nil) {
         pending.setError(result, code, message)
-        if let batch = pending.sent(result) { rejected.refused(code, batch, now: loop.now) }
+        if let batch = pending.sent(result) { noteRejection(code, of: batch, pending) }
+    }
+
+    /// Only this loop then knows that the producer's next batches are out of order.
+    private func noteRejection(
+        _ code: ErrorCode, of batch: RefusedBatches.SentBatch, _ pending: PendingProduce
+    ) {
+        rejected.refused(code, batch, now: loop.now)
+        if let end = rejected.end { pending.connection.stayOnLoop(until: end, loop.turn) }
     }
 
     var hasRejectedBatches: Bool { !rejected.isEmpty(now: loop.now) }
@@ -34,6 +43,7 @@ final class ProduceResponder {
     func admitForForwarding(_ batch: RemoteBatch, of pending: PendingProduce) -> Bool {
         guard let sent = pending.sent(batch.result) else { return true }
         if rejected.isBehind(sent, goingTo: batch.leader, now: loop.now) {
+            if let end = rejected.end { pending.connection.stayOnLoop(until: end, loop.turn) }
             pending.setError(
                 batch.result, .notEnoughReplicas,
                 "an earlier batch from this producer was rejected; retry the batches in order")
@@ -46,13 +56,16 @@ final class ProduceResponder {
     func noteLeaderResult(_ pending: PendingProduce, _ result: Int) {
         guard let batch = pending.sent(result) else { return }
         let code = pending.results[result].error
-        if code == .none { rejected.taken(batch) } else { rejected.refused(code, batch, now: loop.now) }
+        if code == .none { rejected.taken(batch) } else { noteRejection(code, of: batch, pending) }
     }
 
     // MARK: - Responses
 
     func respondIfComplete(_ pending: PendingProduce) {
         if pending.isWaiting { return }
+        var waits = pending.commitWait.timing.phases(endingAt: loop.now)
+        waits.throttle = Int64(pending.throttleMs) * 1_000_000
+        loop.countProduceWaits(waits)
         var errors = ErrorCounts()
         for index in pending.results.indices where pending.results[index].error != .none {
             errors.add(

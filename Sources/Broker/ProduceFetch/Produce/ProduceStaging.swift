@@ -2,6 +2,7 @@ import BrokerRuntime
 import CommitLog
 import Partitions
 import Records
+import Vocabulary
 
 /// The record batches of one read burst, gathered per partition, and the requests they came with.
 ///
@@ -25,7 +26,9 @@ struct ProduceStaging {
     var pendings: [PendingProduce] = []
     var groups: [Group] = []
     var rebuilt: [UnsafeMutableRawBufferPointer] = []
-    private var groupOf = [ObjectIdentifier: Int]()
+    /// The emptied arrays of earlier groups.
+    private var spares: [([AppendItem], [(pending: Int, result: Int)])] = []
+    private var groupOf = [ObjectKey: Int]()
     private var savedHeaders: [(batch: UnsafeMutableRawBufferPointer, header: BatchHeader)] = []
 
     /// The last request has a batch that is too long to look at on a loop.
@@ -95,12 +98,16 @@ struct ProduceStaging {
 
     mutating func clear() {
         for bytes in rebuilt { bytes.deallocate() }
-        rebuilt.removeAll()
+        if !rebuilt.isEmpty { rebuilt.removeAll() }
         end = 0
         isPostponed = false
         pendings.removeAll(keepingCapacity: true)
-        groups.removeAll(keepingCapacity: true)
-        if !groupOf.isEmpty { groupOf = [:] }
+        while var group = groups.popLast() {
+            guard spares.count < 256, group.items.capacity <= 16 else { continue }
+            group.cut(to: 0)
+            spares.append((group.items, group.places))
+        }
+        if !groupOf.isEmpty { groupOf.removeAll(keepingCapacity: groupOf.count <= 256) }
     }
 
     /// A burst mostly has a partition or a few: a dictionary is built only for many.
@@ -109,12 +116,13 @@ struct ProduceStaging {
             if let index = groups.firstIndex(where: { $0.partition === partition }) { return index }
         } else {
             if groupOf.isEmpty {
-                for (index, group) in groups.enumerated() { groupOf[ObjectIdentifier(group.partition)] = index }
+                for (index, group) in groups.enumerated() { groupOf[ObjectKey(group.partition)] = index }
             }
-            if let index = groupOf[ObjectIdentifier(partition)] { return index }
+            if let index = groupOf[ObjectKey(partition)] { return index }
         }
-        if !groupOf.isEmpty { groupOf[ObjectIdentifier(partition)] = groups.count }
-        groups.append(Group(partition: partition))
+        if !groupOf.isEmpty { groupOf[ObjectKey(partition)] = groups.count }
+        let (items, places) = spares.popLast() ?? ([], [])
+        groups.append(Group(partition: partition, items: items, places: places))
         return groups.count - 1
     }
 }

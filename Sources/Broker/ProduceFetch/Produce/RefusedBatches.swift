@@ -64,7 +64,7 @@ struct RefusedBatches {
     private static let marginMs: Int64 = 20_000
     private static let timeoutMsMax: Int32 = 900_000
     /// When the last one ends.
-    private var end: Instant?
+    private(set) var end: Instant?
 
     /// The errors after which a producer may send the batch again: as it is, in parts if it is too large, or, from a full disk (a policy
     /// violation), in another epoch.

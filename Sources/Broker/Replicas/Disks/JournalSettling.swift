@@ -34,10 +34,12 @@ final class JournalSettling: Work, @unchecked Sendable {
     private var marks: [(partition: TopicPartition, topicID: TopicID, marks: LogMarks)] = []
     private var syncs: [SyncRequest] = []
     private(set) var failure: DiskError?
+    /// Set during a step that the journal's pacer measures. It fsyncs a single partition.
+    private var pacedSince: Instant?
 
     private static let syncsAtOnce = 4
     /// The files of so many are synced with one sync of the whole disk: one by one they would take longer than the journal takes to fill.
-    private static let syncsSinglyMax = 1000
+    static let syncsSinglyMax = 1000
     private static let stepVisits = 64
 
     /// - Parameter partitions: what the disk's `unsettled` had, after `mark` was taken.
@@ -52,12 +54,28 @@ final class JournalSettling: Work, @unchecked Sendable {
 
     var isDone: Bool { phase == .done }
 
+    private var isOneByOne: Bool { phase == .requesting && partitions.count <= Self.syncsSinglyMax }
+
+    /// Nil if the next step must not yield to the journal.
+    func pacer(at now: Instant) -> IOPacer? {
+        guard isOneByOne, journal.isRoundAhead(progress: Double(visited + 1) / Double(partitions.count + 1)) else { return nil }
+        return journal.activePacer(at: now)
+    }
+
+    func stepBegins(at now: Instant) {
+        pacedSince = pacer(at: now) == nil ? nil : now
+        if pacedSince != nil { journal.pace { $0.stepBegan(at: now) } }
+    }
+
+    func stepEnded(at now: Instant) {
+        if let began = pacedSince.take() { journal.pace { $0.stepEnded(began: began, now: now) } }
+    }
+
     /// After a failure.
     func restart() { (phase, visited, underWay, marks, failure) = (.requesting, 0, [], [], nil) }
 
     func step() -> Bool {
-        let isOneByOne = phase == .requesting && partitions.count <= Self.syncsSinglyMax
-        let next = min(visited + (isOneByOne ? Self.syncsAtOnce : Self.stepVisits), partitions.count)
+        let next = min(visited + (pacedSince != nil ? 1 : isOneByOne ? Self.syncsAtOnce : Self.stepVisits), partitions.count)
         for partition in partitions[visited..<next] { phase == .requesting ? requestSync(of: partition) : look(at: partition) }
         visited = next
         if isOneByOne {

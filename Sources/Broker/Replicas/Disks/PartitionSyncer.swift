@@ -119,12 +119,20 @@ package final class PartitionSyncer: LoopService {
         rounds.removeAll { round in
             if round.disk.standing == .offline { return true }
             guard round.isSynced() else { return false }
-            run(round)
+            round.stepEnded(at: loop.now)
+            if let end = round.pacer(at: loop.now)?.pauseEnd(at: loop.now) {
+                loop.timers.schedule(end) { [unowned self] in
+                    if round.disk.standing != .offline { run(round) }
+                }
+            } else {
+                run(round)
+            }
             return true
         }
     }
 
     private func run(_ round: JournalSettling) {
+        round.stepBegins(at: loop.now)
         loop.work.run(round, in: .maintenance(round.disk)) { [unowned self] in finish(round) }
     }
 

@@ -5,14 +5,18 @@ import Ports
 import Vocabulary
 
 /// Writes tails to their segments in the work pool: each when it is large, and all of them periodically or when
-/// their budget runs low. A log directory runs one batch at a time, so that a hung disk occupies one thread.
+/// their budget runs low. A log directory runs one batch at a time at a low priority. If that falls behind, several
+/// run beside it at the priority of appends, which would otherwise have to do the writing.
 package final class TailWriter {
     private struct Queue {
         var waiting: [UnwrittenTails.Entry] = []
         /// These lacked space or a descriptor, and are retried at the next tick.
         var failed: [UnwrittenTails.Entry] = []
-        var isRunning: Bool = false
+        var running: Int = 0
     }
+
+    /// From this many tails that wait for a running batch, or with a low budget, one writer is too few.
+    private static let backlogMin: Int = 4
 
     private let loop: ControlEnvironment
     private let disks: DiskMonitor
@@ -48,11 +52,26 @@ package final class TailWriter {
         queues[index].waiting += entries
         // The next start replays the journal.
         if loop.directories[index].isOffline { queues[index].waiting = [] }
-        guard !queues[index].isRunning, !queues[index].waiting.isEmpty else { return }
-        queues[index].isRunning = true
-        let batch = TailWrites(exchange(&queues[index].waiting, with: []))
-        loop.work.run(batch, in: .maintenance(loop.directories[index].disk)) { [unowned self] in
-            queues[index].isRunning = false
+        let disk = loop.directories[index].disk
+        while !queues[index].waiting.isEmpty, queues[index].running < WorkPlace.tailWritersMax {
+            let (waiting, running) = (queues[index].waiting.count, queues[index].running)
+            if disk.tails.budget.isLow || running > 0 && waiting >= Self.backlogMin {
+                let share = max(Self.backlogMin, waiting / (WorkPlace.tailWritersMax - running))
+                start(min(waiting, share), of: index, in: .appends(disk))
+            } else if running == 0 {
+                start(waiting, of: index, in: .maintenance(disk))
+            } else {
+                return
+            }
+        }
+    }
+
+    private func start(_ count: Int, of index: Int, in place: WorkPlace) {
+        let batch = TailWrites(Array(queues[index].waiting.prefix(count)))
+        queues[index].waiting.removeFirst(count)
+        queues[index].running += 1
+        loop.work.run(batch, in: place) { [unowned self] in
+            queues[index].running -= 1
             for (entry, error) in zip(batch.entries, batch.errors) { finish(entry, error, in: index) }
             loop.directories[index].disk.tails.budget.pressureHandled()
             add([], to: index)

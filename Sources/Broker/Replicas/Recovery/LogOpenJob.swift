@@ -32,13 +32,14 @@ struct LogOpenJob: Sendable {
     var closed: (entry: ClosedLogTable.Entry, table: ClosedLogTable)?
     /// See `RemoteLogState.evictableEnd`.
     var evictableEnd: Offset = 0
+    var isSoleCopy: Bool = false
 
     var key: TopicIDPartition { TopicIDPartition(topic: topicID, partition: id.partition) }
     var wasInPlace: Bool { highWatermark != nil }
 
     func run(now: Timestamp) -> OpenedLog {
         guard exists else {
-            return (wasInPlace || isRolledBack) && state.replicas.count > 1 ? .vanished : create(now: now)
+            return (wasInPlace || isRolledBack) && !isSoleCopy ? .vanished : create(now: now)
         }
         if let (entry, table) = closed, let highWatermark, !isRolledBack,
             let log = table.restore(

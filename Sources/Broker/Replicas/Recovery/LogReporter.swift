@@ -1,3 +1,4 @@
+import CommitLog
 import HashTreeCollections
 import Metadata
 import Partitions
@@ -129,6 +130,9 @@ struct LogReporter {
                     if losses[key]?.isTotal == true { report.condition = .refilling }
                 }
                 if refusals[key] != nil { report.condition = .refusedTruncation }
+                if image.metadataVersion >= .balancing, let remote = image.remote[key] {
+                    report.start = max(remote.start, replica(key)?.reader?.startOffset ?? 0)
+                }
                 reports.append(report)
             } else if new.contains(key) {
                 nextRound = min(nextRound, now.adding(milliseconds: Self.retryMs))

@@ -73,7 +73,7 @@ package final class LostReplicas: LoopService {
 
     /// Nil if the log is intact, or if there is no other replica to restore it from.
     func flaw(of job: LogOpenJob, _ outcome: OpenedLog?) -> UnsoundReplica? {
-        guard job.isHere, job.state.replicas.count > 1, let index = job.directory else { return nil }
+        guard job.isHere, !job.isSoleCopy, let index = job.directory else { return nil }
         let restarting = UnsoundReplica(key: job.key, directory: loop.directories[index].disk.directoryID)
         // A corrupt journal may have held acknowledged records that are in no segment.
         let isSuspect = job.isRolledBack || loop.directories[index].directory?.hasUnreportedLoss == true
@@ -160,8 +160,10 @@ package final class LostReplicas: LoopService {
     private func logSoleReplicas(in directory: LogDirectory) {
         let (id, image) = (directory.identity.directoryID, loop.image)
         guard let recorded = image.storageEpochs[id], directory.storageEpoch ?? -1 < recorded else { return }
-        let keys = image.partitions.compactMap { $0.value.directories == [id] ? $0.key : nil }
-            .filter { !withoutDirectory.contains($0) }
+        let keys = image.partitions.compactMap { [node = loop.nodeID] in
+            $0.value.directory(on: node) == id && $0.value.hasSoleCopy(on: node) ? $0.key : nil
+        }
+        .filter { !withoutDirectory.contains($0) }
         if keys.isEmpty { return }
         let names = Set(keys.compactMap { image.topic($0.topic)?.name }).sorted().prefix(Self.warningsMax)
         loop.log(
@@ -252,7 +254,7 @@ package final class LostReplicas: LoopService {
 
     private func giveUp(_ partition: Partition) {
         let key = partition.key
-        let isSole = loop.image.partitions[key]?.replicas.count ?? 1 == 1
+        let isSole = loop.image.partitions[key]?.hasSoleCopy(on: loop.nodeID) ?? true
         loop.wake(
             partition.takeOffline("its log is corrupt", isSole ? .kafkaStorageError : .notLeaderOrFollower)
                 .wake, for: partition)
@@ -291,5 +293,11 @@ package final class LostReplicas: LoopService {
                 [unowned self] _ in reporter.requestEnded()
             }
         }
+    }
+}
+
+extension SavedReplica {
+    package func partition(inDirectory name: String) -> TopicIDPartition {
+        TopicIDPartition(topic: topicID, partition: SavedTails.parse(name)?.partition ?? -1)
     }
 }

@@ -146,9 +146,10 @@ package final class PartitionLoader {
         let recorded = state.directory(on: loop.nodeID)
         // An existing log wins over the recorded directory: the broker may have stopped before it reported a move.
         let existing = found.first { directories[$0].disk.directoryID == recorded } ?? found.first
-        var chosen = existing ?? directories.choose(for: recorded, isElsewhereToo: state.replicas.count > 1)
+        let isSoleCopy = state.hasSoleCopy(on: loop.nodeID)
+        var chosen = existing ?? directories.choose(for: recorded, isElsewhereToo: !isSoleCopy)
         // A mount point without its volume can be formatted with the volume's directory id.
-        if existing == nil, state.replicas.count == 1, let home = chosen.map({ directories[$0] }),
+        if existing == nil, isSoleCopy, let home = chosen.map({ directories[$0] }),
             home.disk.directoryID == recorded, home.directory?.rollback(from: loop.image) != nil
         {
             chosen = nil
@@ -162,7 +163,7 @@ package final class PartitionLoader {
         let home = directories[chosen ?? 0]
         var recovery = home.directory?.recoveryStart(of: id, topic) ?? RecoveryStart()
         recovery.cachesWrites = config.writeCaching
-        recovery.acceptsMissingSegments = state.replicas.count == 1 || hasNoIntactReplica(state)
+        recovery.acceptsMissingSegments = isSoleCopy || hasNoIntactReplica(state)
         let remote = loop.image.remote[TopicIDPartition(topic: topic, partition: id.partition)]
         recovery.uploaded = remote.map { $0.start..<$0.end } ?? 0..<0
         recovery.readableUploadEnd = remote?.manifest?.isBackup == true ? nil : remote?.evictableEnd ?? 0
@@ -178,7 +179,8 @@ package final class PartitionLoader {
             isRolledBack: isWiped && !Canary.trustsRestoredDirectory.isChosen
                 || home.directory?.rollback(from: loop.image) != nil,
             isCheckpointIdentified: home.directory?.checkpoints.hasTopicID(of: id) ?? true,
-            closed: existing.flatMap { closedLog(id, topic, in: $0) }, evictableEnd: remote?.evictableEnd ?? 0
+            closed: existing.flatMap { closedLog(id, topic, in: $0) },
+            evictableEnd: remote?.evictableEnd ?? 0, isSoleCopy: isSoleCopy
         )
     }
 

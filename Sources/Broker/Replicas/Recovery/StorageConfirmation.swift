@@ -10,7 +10,7 @@ import Vocabulary
 ///
 /// Until then each start finds the same evidence again: the old storage epoch, and the marker of a corrupt journal.
 final class StorageConfirmation: Work {
-    /// The broker epoch to write; nil below `MetadataVersion.verifiedStorage`.
+    /// The storage epoch to write; nil below `MetadataVersion.verifiedStorage`.
     let epoch: Int64?
     private let directories: [(disk: BrokerDisk, directory: LogDirectory)]
     private let errors = Mutex<[UUID128: DiskError]>([:])

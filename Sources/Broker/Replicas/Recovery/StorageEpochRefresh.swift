@@ -9,8 +9,8 @@ struct StorageEpochRefresh {
 
     private var next = Instant(nanoseconds: 0)
 
-    mutating func isDue(at now: Instant, isDegraded: @autoclosure () -> Bool) -> Bool {
-        guard now >= next, isDegraded() else { return false }
+    mutating func isDue(at now: Instant, isNeeded: @autoclosure () -> Bool) -> Bool {
+        guard now >= next, isNeeded() else { return false }
         next = now.adding(milliseconds: Self.intervalMs)
         return true
     }

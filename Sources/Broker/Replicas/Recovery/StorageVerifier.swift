@@ -16,6 +16,10 @@ package final class StorageVerifier: LoopService {
     private var isWriting: Bool = false
     /// The `metadata.version` at which the directories were confirmed since the start.
     private var confirmedAt: MetadataVersion?
+    /// The highest storage epoch that this process has begun to write.
+    private var storageEpoch: Int64 = -1
+    /// Counts the calls of `outdateSnapshots`.
+    private var renewals: (requested: Int, begun: Int, recorded: Int) = (0, 0, 0)
 
     package init(
         loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor, health: HealthMonitor
@@ -40,15 +44,46 @@ package final class StorageVerifier: LoopService {
         confirm()
     }
 
+    /// Advances the storage epoch, so that a start from any earlier snapshot of a directory counts as a rollback.
+    /// Elections compare only the ends of logs, so this is needed after a log has grown at its start.
+    package func outdateSnapshots() {
+        if loop.image.metadataVersion >= .balancing { renewals.requested += 1 }
+    }
+
+    package var areSnapshotsOutdated: Bool { renewals.recorded == renewals.requested }
+
     func advance() {
         guard loop.phase == .serving, confirmedAt == .verifiedStorage, !isWriting,
             refresh.isDue(
                 at: loop.now,
-                isDegraded: health.hasUnderReplicatedPartitions
+                isNeeded: !areSnapshotsOutdated || health.hasUnderReplicatedPartitions
                     || loop.image.brokers.values.contains { $0.isFenced }
                     || loop.image.controllers.values.contains { $0.isFenced })
         else { return }
-        write(epoch: loop.brokerEpoch)
+        storageEpoch = max(storageEpoch, loop.brokerEpoch)
+        if areSnapshotsOutdated { return write(epoch: storageEpoch) }
+        // A broker epoch is a position in the metadata log too, so the next start gets a higher one.
+        if loop.image.lastOffset.value > storageEpoch {
+            (storageEpoch, renewals.begun) = (loop.image.lastOffset.value, renewals.requested)
+        }
+        renew(to: storageEpoch)
+    }
+
+    /// `advance` repeats it after a failure.
+    private func renew(to epoch: Int64) {
+        isWriting = true
+        let (work, request) = (StorageConfirmation(loop.directories, epoch: epoch), renewals.begun)
+        loop.work.run(work) { [unowned self] in
+            finish(work)
+            guard work.outcomes.allSatisfy({ $0.error == nil }) else { return }
+            let directories = work.outcomes.map(\.disk.directoryID)
+            controller.submit(
+                .advanceStorageEpoch(
+                    loop.nodeID, epoch: loop.brokerEpoch, directories: directories, to: epoch)
+            ) { [unowned self] outcome in
+                if case .done = outcome { renewals.recorded = max(renewals.recorded, request) }
+            }
+        }
     }
 
     private func write(epoch: Int64?) {

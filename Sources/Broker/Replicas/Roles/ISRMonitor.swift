@@ -20,6 +20,7 @@ package final class ISRMonitor: LoopService {
     private var stalls: CommitStalls = CommitStalls()
     private var demotions: [BrokerID: Demotion] = [:]
     private var warnings: [BrokerID: RepeatedLine] = [:]
+    private var currentIntervalMs: Int64 = 0
     private var nextCheck: Instant = Instant(nanoseconds: 0)
 
     package init(loop: ControlEnvironment, isr: ISRProposer) {
@@ -42,18 +43,22 @@ package final class ISRMonitor: LoopService {
         if loop.now.milliseconds(since: nextCheck) > NodeHealth.pauseMs / 2 { stalls = CommitStalls() }
         for directory in loop.directories { watched.formUnion(directory.disk.awaitingCommit.take()) }
         let intervalMs = watched.isEmpty ? NodeHealth.tickMs : Int64(watched.count / Self.partitionsPerMs)
-        nextCheck = loop.now.adding(milliseconds: max(Self.intervalMs, intervalMs))
-        if !watched.isEmpty { check() }
+        let elapsedMs = exchange(&currentIntervalMs, with: max(Self.intervalMs, intervalMs))
+        nextCheck = loop.now.adding(milliseconds: currentIntervalMs)
+        if !watched.isEmpty { check(afterMs: elapsedMs) }
     }
 
-    private func check() {
+    private func check(afterMs elapsedMs: Int64) {
+        var waits = TrafficHistory.Sample()
         var sampled: [(partition: Partition, epoch: LeaderEpoch?)] = []
         for key in watched.sorted() {
             let partition = loop.schedule.partition(key)
             let positions = partition?.isrPositions
             if let positions { stalls.observe(positions, of: key, at: loop.now) } else { stalls.forget(key) }
+            for id in positions?.awaitedFollowers ?? [] { waits.followerWaitMs[id, default: 0] += elapsedMs }
             if let partition { sampled.append((partition, positions?.epoch)) } else { watched.remove(key) }
         }
+        loop.broker.metrics.history.add(waits, endingAt: loop.turn.now.timestamp, durationMs: 0)
         loop.broker.health.suspect(stalls.slowFollowers(at: loop.now))
         let limitMs = loop.configs[ReplicationProperties.stallTimeMaxMs]
         let isEnabled = limitMs > 0 && !Canary.keepsStalledFollower.isChosen
@@ -91,6 +96,15 @@ package final class ISRMonitor: LoopService {
                     ("count", "\(count)"),
                 ])
         }
+    }
+}
+
+extension ISRPositions {
+    /// The followers that hold back the high watermark, unless the leader does so too.
+    var awaitedFollowers: [BrokerID] {
+        let lowest = members.lazy.map(\.position).min()
+        if members.contains(where: { $0.id == .none && $0.position == lowest }) { return [] }
+        return members.compactMap { $0.position == lowest && $0.hasReported ? $0.id : nil }
     }
 }
 

@@ -12,13 +12,7 @@ package final class LeaderChanges {
 
     /// The partition must be fetched from another leader, or from none.
     func followedLeaderChanged(of partition: Partition) {
-        let next = partition.place.map {
-            partition.fetcherLoop(from: $0.leader, on: loop.nodeID, of: loop.broker.config.dataLoops)
-        }
-        if let previous = partition.replaceFetcher(with: next), previous != next {
-            followed[previous, default: []].append(partition)
-        }
-        if let next { followed[next, default: []].append(partition) }
+        followed[partition.fetcherLoop, default: []].append(partition)
     }
 
     func coordinatorMoved() { haveCoordinatorsMoved = true }

@@ -1,7 +1,7 @@
 import BrokerRuntime
 import CommitLog
 import HashTreeCollections
-import Metadata
+package import Metadata
 package import Partitions
 import Ports
 package import Vocabulary
@@ -45,6 +45,11 @@ package final class LogMover: LoopService {
     private var directories: LogDirectories { loop.directories }
 
     package func isMoving(_ partition: Partition) -> Bool { current?.partition === partition }
+
+    /// Queued or in progress.
+    package func hasMove(of key: TopicIDPartition) -> Bool {
+        queued[key] != nil || current?.partition.key == key
+    }
 
     /// The partition has released its log, and a new `Partition` is about to take over.
     func isReplacing(_ partition: Partition) -> Bool { isMoving(partition) && current?.released != nil }

@@ -202,7 +202,7 @@ package final class Reconciler: LoopService {
         else {
             let reason =
                 "its log directory is missing or offline (directory id \(recorded?.description ?? "none")); "
-                + "mount its volume, or see 'Replace a disk' in docs/operations.md"
+                + "mount its volume, or see 'Replace a disk' in docs/operate/runbooks.md"
             let partition = provisioner.offlineReplica(id, topic.id, on: loop.directories[0].disk, reason)
             loop.schedule.add(partition, in: 0, now: loop.turn.now)
             topic.partitions[Int(index)] = partition

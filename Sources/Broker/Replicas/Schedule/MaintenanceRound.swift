@@ -22,7 +22,7 @@ package final class MaintenanceRound: Work, @unchecked Sendable {
     package struct Order {
         /// Index of the log directory.
         package let directory: Int
-        let chores: [(partition: Partition, duties: Duties)]
+        var chores: [(partition: Partition, duties: Duties)]
         /// Have changed: what is to be known of them after a crash is written down.
         let changed: [Partition]
         /// How far the share groups let `retention.ms` delete.

@@ -17,14 +17,12 @@ package struct BatchFetcher {
     package func fetch(
         _ partition: Partition, at offset: Offset, from broker: BrokerID, _ callback: LoopCallback<[UInt8]>
     ) {
-        var wanted = FetchRequest.FetchPartition()
-        (wanted.partition, wanted.fetchOffset) = (partition.id.partition, offset.value)
+        var wanted = FetchRequest.FetchPartition(partition: partition.id.partition, fetchOffset: offset.value)
         // A response always has at least one whole batch.
         wanted.partitionMaxBytes = 1
-        var topic = FetchRequest.FetchTopic()
-        (topic.topic, topic.topicId, topic.partitions) = (partition.id.topic, partition.topicID, [wanted])
-        var request = FetchRequest()
-        (request.maxBytes, request.topics) = (1, [topic])
+        let topic = FetchRequest.FetchTopic(
+            topic: partition.id.topic, topicId: partition.topicID, partitions: [wanted])
+        let request = FetchRequest(maxBytes: 1, topics: [topic])
         peers.call(request, to: broker, for: .repair) { [turn = loop.turn] response in
             turn.emit(.post(callback.mail(response?.responses.first?.partitions.first?.records ?? [])))
         }

@@ -8,19 +8,22 @@ extension FetchedPartition {
     ///
     /// - Parameter storesRemovals: `metadata.version` allows the file of the removal history.
     func adjustment(
-        for place: Partition.Place, records: UnsafeRawBufferPointer, storesRemovals: @autoclosure () -> Bool
+        for position: FollowerPosition, records: UnsafeRawBufferPointer,
+        storesRemovals: @autoclosure () -> Bool
     ) -> Partition.Adjustment? {
         let leader = RemovalHistory.Source(
-            broker: place.leader, mark: .init(offset: removals.offset, generation: removals.generation))
-        if !place.removals.canContinue(at: place.end, from: leader), !Canary.staleReplicaKeepsLog.isChosen {
+            broker: position.leader, mark: .init(offset: removals.offset, generation: removals.generation))
+        if !position.removals.canContinue(at: position.end, from: leader),
+            !Canary.staleReplicaKeepsLog.isChosen
+        {
             return .copy(leader, from: logStartOffset, stores: storesRemovals())
         }
-        if place.removals.isAhead(of: place.end, following: leader) { return .abandonCopy }
-        guard place.end <= max(logStartOffset, place.startOffset), records.count >= 8,
-            Int64(bigEndian: records.loadUnaligned(as: Int64.self)) < place.end.value,
+        if position.removals.isAhead(of: position.end, following: leader) { return .abandonCopy }
+        guard position.end <= max(logStartOffset, position.startOffset), records.count >= 8,
+            Int64(bigEndian: records.loadUnaligned(as: Int64.self)) < position.end.value,
             !Canary.followerRefusesBatchAcrossStart.isChosen
         else { return nil }
-        return .restart(at: place.end, batches: Array(records))
+        return .restart(at: position.end, batches: Array(records))
     }
 }
 
@@ -28,10 +31,10 @@ extension Partition.Adjustment {
     /// Why a follower that keeps needing this adjustment makes no progress.
     var stallReason: String {
         switch self {
-        case .cut(let offset, _), .demote(let offset):
+        case .truncate(let offset, _), .demote(let offset):
             "the log diverges from the leader's at offset \(offset)"
-        case .beginAnew(let start): "the fetch offset is outside the leader's log, which starts at \(start)"
-        case .beginAt(let start), .restart(let start, _): "the log start must move to offset \(start)"
+        case .reset(let start): "the fetch offset is outside the leader's log, which starts at \(start)"
+        case .moveStart(let start), .restart(let start, _): "the log start must move to offset \(start)"
         case .copy(let source, _, _):
             "the leader has removed tombstones or markers up to offset \(source.mark.offset); the log is copied again outside the ISR"
         case .resume(let producers): "the log must continue after the uploaded offset \(producers.offset)"

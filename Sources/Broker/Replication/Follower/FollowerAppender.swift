@@ -6,7 +6,7 @@ import Requests
 import Vocabulary
 
 /// Appends the records that one loop has fetched: itself if it may, and otherwise through the disk's queue.
-/// A replica's stream continues meanwhile, so it tracks where the log will end.
+/// More records arrive meanwhile, so it tracks where the log will end.
 final class FollowerAppender {
     private struct Backlog {
         var end: Offset
@@ -17,24 +17,34 @@ final class FollowerAppender {
 
     private static let partitionBytesMax: Int = 4 << 20
 
-    private unowned let loop: LoopEnvironment
-    private unowned let writer: PartitionWriter
-    private var backlogs: [ObjectIdentifier: Backlog] = [:]
+    private let loop: LoopEnvironment
+    private let writer: PartitionWriter
+    private var backlogs: [ObjectKey: Backlog] = [:]
 
     init(loop: LoopEnvironment, writer: PartitionWriter) { (self.loop, self.writer) = (loop, writer) }
 
     /// Where the log will end. Nil if no records are queued.
     func queuedEnd(of partition: Partition) -> Offset? {
-        backlogs.isEmpty ? nil : backlogs[ObjectIdentifier(partition)]?.end
+        backlogs.isEmpty ? nil : backlogs[ObjectKey(partition)]?.end
     }
+
+    func lacksRoom(for partition: Partition) -> Bool {
+        let (disk, minFreeBytes) = (partition.disk, loop.broker.config.diskMinFreeBytes)
+        guard disk.standing == .full || disk.available < minFreeBytes else { return false }
+        return
+            !(TopicName.isInternal(partition.id.topic)
+            && disk.hasRoomForCoordinators(minFreeBytes: minFreeBytes))
+    }
+
+    func isQueueFull(for partition: Partition) -> Bool { writer.queue(of: partition.disk).isFull }
 
     /// Replaces what happens when the partition's queued records have been written.
     func whenDrained(_ partition: Partition, _ action: ((_ hasFailed: Bool) -> Void)?) {
-        backlogs[ObjectIdentifier(partition)]?.drained = action
+        backlogs[ObjectKey(partition)]?.drained = action
     }
 
     func follow(highWatermark: Offset, in partition: Partition, epoch: LeaderEpoch) {
-        if !backlogs.isEmpty { backlogs[ObjectIdentifier(partition)]?.highWatermark = highWatermark }
+        if !backlogs.isEmpty { backlogs[ObjectKey(partition)]?.highWatermark = highWatermark }
         writer.wake(partition.follow(highWatermark: highWatermark, epoch: epoch), for: partition)
     }
 
@@ -60,7 +70,7 @@ final class FollowerAppender {
         completion: @escaping (Partition.Appended) -> Void
     ) -> Bool {
         let (key, queue, bytes) = (
-            ObjectIdentifier(partition), writer.queue(of: partition.disk), Array(records)
+            ObjectKey(partition), writer.queue(of: partition.disk), Array(records)
         )
         var backlog = backlogs[key] ?? Backlog(end: partition.logEnd, highWatermark: highWatermark)
         let start = backlog.end

@@ -6,7 +6,7 @@ import Vocabulary
 /// What one loop copies from one leader, and what that is to be asked next.
 ///
 /// A fetch session (KIP-227) whose requests overlap. After sending records, the leader waits until a partition is named again, or
-/// continues where its last response ended (`ReplicaStream`).
+/// continues where its last response ended (`FetchContinuation`).
 final class LeaderSession {
     /// A partition that is copied.
     struct Copy {
@@ -20,7 +20,7 @@ final class LeaderSession {
         /// The next request names it.
         fileprivate var isNamed = false
         /// The log start offset in the last request that named it.
-        fileprivate var toldStart: Offset = 0
+        fileprivate(set) var toldStart: Offset = 0
         /// What the leader sent last makes no sense.
         fileprivate var isSuspect = false
         /// Its log is brought in line with the leader's, or it pauses after an error.
@@ -29,7 +29,13 @@ final class LeaderSession {
         fileprivate(set) var hasCaughtUp = false
         fileprivate var stream = StreamState.off
         /// False after a gap in the offsets, which cannot be told from a lost response.
-        fileprivate var mayStream = true
+        fileprivate var mayPipeline = true
+        /// Not before then, after it has left a replication stream.
+        fileprivate var streamsFrom = Instant(nanoseconds: .min)
+        /// It has received records on this loop.
+        fileprivate(set) var isActive = false
+
+        func mayJoinStream(at now: Instant) -> Bool { stream == .running && !isHeld && !isOffsetDue && now >= streamsFrom }
     }
 
     fileprivate enum StreamState {
@@ -50,6 +56,7 @@ final class LeaderSession {
     /// 0: the next request begins the session.
     private var epoch: Int32 = 0
     private var lastRequest = 0
+    private var barriers: [(request: Int, action: () -> Void)] = []
     /// Requests before it were of a session that is no more.
     private var firstRequest = 1
     private var underWay = 0
@@ -78,6 +85,8 @@ final class LeaderSession {
         self.leader = leader
         self.catchesUp = catchesUp
     }
+
+    var isEstablished: Bool { epoch > 0 }
 
     var isIdle: Bool { copies.isEmpty && forgotten.isEmpty }
 
@@ -110,7 +119,25 @@ final class LeaderSession {
     }
 
     /// All records of a response are in the log.
-    func appended(_ key: TopicIDPartition) { copies[key]?.stream == .running ? name(key) : wantsMore(key) }
+    func appended(_ key: TopicIDPartition) {
+        copies[key]?.isActive = true
+        copies[key]?.stream == .running ? name(key) : wantsMore(key)
+    }
+
+    func keepFromStream(_ key: TopicIDPartition, until time: Instant) { copies[key]?.streamsFrom = time }
+
+    /// Runs `action` when the requests sent so far have ended. Until then, their reports could replace newer ones that
+    /// take another connection.
+    func afterRequestsInFlight(_ action: @escaping () -> Void) {
+        if underWay + reports.count == 0 { action() } else { barriers.append((lastRequest, action)) }
+    }
+
+    func requestEnded(_ number: Int) {
+        guard barriers.first?.request ?? .max <= number else { return }
+        let due = Array(barriers.prefix { $0.request <= number })
+        barriers.removeFirst(due.count)
+        for barrier in due { barrier.action() }
+    }
 
     /// The records of a response wait for the disk. The partition must be named again afterwards.
     func queued(_ key: TopicIDPartition) { if copies[key]?.stream != .running { copies[key]?.isOffsetDue = true } }
@@ -120,7 +147,7 @@ final class LeaderSession {
     func accepts(_ key: TopicIDPartition, firstOffset: Offset?, queuedEnd: Offset? = nil, for copy: Copy) -> Bool {
         if copy.stream == .requested { copies[key]?.stream = .running }
         guard copy.stream == .running, firstOffset != queuedEnd ?? copy.partition.logEnd else { return true }
-        if firstOffset != nil { copies[key]?.mayStream = false }
+        if firstOffset != nil { copies[key]?.mayPipeline = false }
         wantsMore(key)
         return false
     }
@@ -194,18 +221,18 @@ final class LeaderSession {
         }
         if copy.isOffsetDue, isWriting(copy.partition) { return nil }
         // Its part has changed: the loop will hear of that.
-        guard !copy.isHeld, let place = copy.partition.placeToTell(by: loop), place.leaderEpoch == copy.leaderEpoch else { return nil }
+        guard !copy.isHeld, let position = copy.partition.position(waking: loop), position.leaderEpoch == copy.leaderEpoch else { return nil }
         defer {
             if copy.isOffsetDue { copy.askedBy = lastRequest }
             copy.isOffsetDue = false
             copy.isSuspect = false
-            copy.toldStart = place.startOffset
+            copy.toldStart = position.reportedStart
         }
-        if copy.isOffsetDue { copy.stream = copy.mayStream && streams(copy.partition) ? .requested : .off }
-        let stream: ReplicaStream? = copy.stream == .running ? .progress : copy.stream == .requested && copy.isOffsetDue ? .start : nil
+        if copy.isOffsetDue { copy.stream = copy.mayPipeline && streams(copy.partition) ? .requested : .off }
+        let stream: FetchContinuation? = copy.stream == .running ? .progress : copy.stream == .requested && copy.isOffsetDue ? .start : nil
         return ReplicaFetchCall.Entry(
-            partition: key, leaderEpoch: place.leaderEpoch, fetchOffset: copy.isOffsetDue || stream != nil ? place.fetchOffset : nil,
-            lastFetchedEpoch: place.lastEpoch, startOffset: place.startOffset, durable: place.durable,
+            partition: key, leaderEpoch: position.leaderEpoch, fetchOffset: copy.isOffsetDue || stream != nil ? position.fetchOffset : nil,
+            lastFetchedEpoch: position.lastEpoch, startOffset: position.reportedStart, durable: position.durable,
             isSuspect: copy.isSuspect, stream: stream)
     }
 

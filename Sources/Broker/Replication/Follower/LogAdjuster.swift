@@ -39,13 +39,16 @@ struct LogAdjuster {
         guard case .success(let adjusted?) = work.outcome else { return .unchanged }
         writer.wake(adjusted.wake, for: partition)
         if case .restart = work.adjustment { writer.requestSync(of: partition) }
-        if case .copy(let source, _, _) = work.adjustment, adjusted.hasChanged, let before = work.before,
+        if case .copy(let source, let start, _) = work.adjustment, adjusted.hasChanged,
+            let before = work.before,
             before.startOffset < before.end
         {
             loop.counters.replicasRecopied += 1
             loop.turn.log(
                 .warning,
-                "A replica may have missed tombstones or transaction markers; copying its log again.",
+                before.needsStartCheck && start < before.startOffset
+                    ? "A replica lacks older records that its leader has; copying its log again."
+                    : "A replica may have missed tombstones or transaction markers; copying its log again.",
                 partition.id.logFields + [
                     ("leader", "\(source.broker)"), ("log.end.offset", "\(before.end)"),
                     ("removed.below.offset", "\(source.mark.offset)"),

@@ -7,7 +7,7 @@ final class LogAdjustment: Work, @unchecked Sendable {
     let partition: Partition
     let leaderEpoch: LeaderEpoch
     let adjustment: Partition.Adjustment
-    let before: Partition.Place?
+    let before: FollowerPosition?
     private let keepsCommitted: Bool
     private let now: Timestamp
     private(set) var outcome: Result<Partition.Adjusted?, Partition.Failure>?
@@ -19,7 +19,7 @@ final class LogAdjustment: Work, @unchecked Sendable {
         self.keepsCommitted = keepsCommitted
         self.partition = partition
         self.adjustment = adjustment
-        before = partition.place
+        before = partition.position()
         self.leaderEpoch = leaderEpoch
         self.now = now
     }

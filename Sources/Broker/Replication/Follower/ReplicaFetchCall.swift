@@ -15,7 +15,7 @@ struct ReplicaFetchCall: ClientCall {
         let durable: Offset
         /// What the leader sent from there on makes no sense.
         let isSuspect: Bool
-        var stream: ReplicaStream?
+        var stream: FetchContinuation?
     }
 
     let replica: BrokerID
@@ -26,6 +26,8 @@ struct ReplicaFetchCall: ClientCall {
     let entries: [Entry]
     let forgotten: [TopicIDPartition]
     let limits: Limits
+    /// After a response without an error, the connection carries a replication stream.
+    var opensStream = false
 
     struct Limits {
         var waitMs: Int32 = 500
@@ -50,7 +52,7 @@ struct ReplicaFetchCall: ClientCall {
         size += listSize(forgotten, each: 4)
         size += stringSize("", flexible: true)
         size += uvarintSize(1) + taggedFieldSize(Self.replicaStateTag, byteCount: 13)
-        return size
+        return size + (opensStream ? taggedFieldSize(ReplicaFetchTag.opensStream, byteCount: 0) : 0)
     }
 
     private func listSize(_ partitions: [TopicIDPartition], each: Int) -> Int {
@@ -84,11 +86,12 @@ struct ReplicaFetchCall: ClientCall {
             writeUVarint(0, out, &at)
         }
         writeString("", out, &at, flexible: true)
-        writeUVarint(1, out, &at)
+        writeUVarint(opensStream ? 2 : 1, out, &at)
         writeTag(Self.replicaStateTag, byteCount: 13, out, &at)
         writeInt32(replica.value, out, &at)
         writeInt64(replicaEpoch, out, &at)
         writeUVarint(0, out, &at)
+        if opensStream { writeTag(ReplicaFetchTag.opensStream, byteCount: 0, out, &at) }
     }
 
     private func write(_ entry: Entry, _ out: UnsafeMutableRawBufferPointer, _ at: inout Int) {
@@ -127,10 +130,12 @@ package enum ReplicaFetchTag {
     package static let durable: UInt32 = 10_000
     package static let suspect: UInt32 = 10_001
     package static let stream: UInt32 = 10_002
+    /// Of the whole request.
+    package static let opensStream: UInt32 = 10_003
 }
 
 /// Lets a leader continue where its last response ended, before the follower has received that response.
-package enum ReplicaStream: Int8 {
+package enum FetchContinuation: Int8 {
     /// Send from the fetch offset, and continue.
     case start
     /// The fetch offset only reports the follower's log end.

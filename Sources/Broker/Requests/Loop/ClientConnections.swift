@@ -1,5 +1,5 @@
 package import BrokerRuntime
-import Partitions
+package import Partitions
 import Vocabulary
 
 /// The client connections of one data loop. Every response to them ends in `complete`.
@@ -45,7 +45,8 @@ package final class ClientConnections {
             kind: origin.kind, principal: origin.principal, listener: origin.listener,
             address: origin.address,
             connection: connection.client.origin.connection, intendedBroker: origin.intendedBroker,
-            proof: origin.proof, acceptsStaleMetadata: origin.acceptsStaleMetadata)
+            proof: origin.proof, acceptsStaleMetadata: origin.acceptsStaleMetadata,
+            usesKafkaLevels: origin.usesKafkaLevels)
         authenticator.complete(connection)
         if origin.isHTTP {
             // It stays on this loop, which has its connections to other brokers.
@@ -56,6 +57,29 @@ package final class ClientConnections {
             loop.counters.connectionsMoved += 1
         }
         return connection
+    }
+
+    /// Sends all producers and consumers to another loop, or those with up to half of the recent traffic.
+    /// - Returns: whether there were any.
+    package func move(all: Bool, to target: LoopID) -> Bool {
+        let costs = connections.values.compactMap { connection in
+            // A request costs about as much as 16 KiB of records.
+            let total =
+                connection.usage.requestBytes &+ connection.usage.responseBytes &+ connection.usage.requests
+                << 14
+            return connection.client.affinity.takeCost(total: total).map {
+                (cost: $0, connection: connection)
+            }
+        }
+        let share = all ? Int.max : costs.reduce(0) { $0 &+ $1.cost } / 2
+        var moved = 0
+        for (cost, connection) in costs.sorted(by: {
+            ($0.cost, $0.connection.id) > ($1.cost, $1.connection.id)
+        }) where all || cost > 0 && cost <= share - moved {
+            connection.client.affinity.move(to: target)
+            moved &+= cost
+        }
+        return moved > 0
     }
 
     /// Gives up an idle connection that moves to another loop.

@@ -1,6 +1,6 @@
 package import BrokerRuntime
 package import Partitions
-import Vocabulary
+package import Vocabulary
 
 /// A request that waits on its connection's loop. A connection has at most one.
 package protocol DelayedRequest: AnyObject {
@@ -23,19 +23,20 @@ package final class ClientState {
     package var resources: [any ConnectionResource] = [] { didSet { affinity.pin() } }
     /// Saves a lookup, because a producer usually stays with its topic.
     package var lastProduced: Topic?
+    package var lastProducedVersion: UInt64 = 0
     package var hasForwardedWithoutAcks: Bool = false
     /// This broker opened the connection, to another broker.
     package let isOutbound: Bool
     var phase: AuthenticationPhase = .new
     /// Until then, requests need not pass `ClientAuthenticator`.
-    var admittedUntil: Instant = Instant(nanoseconds: .min)
+    package internal(set) var admittedUntil: Instant = Instant(nanoseconds: .min)
     var quotas: ConnectionQuotas?
     var traffic: ClientTraffic.Lease = ClientTraffic.Lease()
     var topicTraffic: TopicClients.Leases = TopicClients.Leases()
     /// Since the last authentication.
     var throttledNanoseconds: Int64 = 0
     var produceTopologyVersion: UInt64 = 0
-    var affinity: LoopAffinity = LoopAffinity()
+    package var affinity: LoopAffinity = LoopAffinity()
     var spent: TurnShares.Spent = TurnShares.Spent()
     private(set) var lastClientID: String = ""
 

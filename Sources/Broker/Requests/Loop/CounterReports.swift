@@ -17,11 +17,12 @@ struct CounterReports {
 
     mutating func noteAnswered(_ apiKey: Int16, receivedAt: Instant) { answered.append((apiKey, receivedAt)) }
 
+    mutating func noteProduceWaits(_ waits: ProducePhases) { traffic.recordWaits(waits) }
+
     mutating func noteConsumed(bytes: Int) { traffic.recordFetch(bytes: bytes) }
 
     /// The host has handed the answers to their sockets, and it is later now.
     mutating func countAnswered(in counters: inout LoopCounters, now: Instant) {
-        if answered.isEmpty { return }
         for request in answered {
             counters.request(request.apiKey, nanoseconds: now - request.receivedAt)
             if request.apiKey == ApiKey.produce.rawValue { traffic.recordProduce(nanoseconds: now - request.receivedAt) }
@@ -29,16 +30,17 @@ struct CounterReports {
         answered.removeAll(keepingCapacity: true)
     }
 
-    /// - Returns: when to do it again, if something has been counted since.
-    mutating func publish(_ counters: LoopCounters, of loop: LoopID, to metrics: Metrics, at moment: Moment) -> Instant? {
-        let now = moment.instant
-        let changes = counters.changes + counters.connectionsOpened + counters.connectionsClosed + counters.connectionsMoved
-        if changes == changesPublished { return nil }
-        let due = publishedAt.adding(milliseconds: Self.publishedEveryMs)
-        guard now >= due else { return due }
-        (publishedAt, changesPublished) = (now, changes)
+    var hasAnswered: Bool { !answered.isEmpty }
+
+    /// Nil if nothing has been counted since the last one.
+    func nextPublication(changes: UInt64) -> Instant? {
+        changes == changesPublished ? nil : publishedAt.adding(milliseconds: Self.publishedEveryMs)
+    }
+
+    @inline(never)
+    mutating func publish(_ counters: LoopCounters, of loop: LoopID, to metrics: Metrics, at moment: Moment) {
+        (publishedAt, changesPublished) = (moment.instant, counters.changes)
         metrics.publish(counters, of: loop)
         traffic.report(counters, to: metrics.history, now: moment)
-        return nil
     }
 }

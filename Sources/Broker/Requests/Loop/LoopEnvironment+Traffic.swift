@@ -1,11 +1,13 @@
 package import BrokerRuntime
 package import Partitions
+import Vocabulary
 
 /// The byte counters of Produce and Fetch. They are cached, so that most requests neither lock nor allocate for them.
 extension LoopEnvironment {
     package func traffic(of partition: Partition) -> TrafficCounters {
         partition.traffic {
-            broker.metrics.topicTraffic.counters(of: partition.topicID, in: topology, now: now)
+            broker.metrics.topicTraffic.counters(
+                of: partition.topicID, partition: partition.id.partition, in: topology, now: now)
         }
     }
 

@@ -20,12 +20,16 @@ package final class LoopEnvironment {
     package private(set) var routes: PeerRoutes
     /// Whether `topology` has any client quota.
     private(set) var hasQuotas: Bool = false
+    /// These two are cached from `topology`.
+    package private(set) var metadataVersion: MetadataVersion = .initial
+    package private(set) var hasRemoteLogs: Bool = false
     package var counters: LoopCounters = LoopCounters()
     package var random: SeededGenerator
     let loopCount: Int
     let authorizer: (any Authorizer)?
     private var coordinatorTopics: (groups: Topic?, transactions: Topic?, shares: Topic?) = (nil, nil, nil)
     private var reports: CounterReports
+    private var servicesDue: Instant = Instant(nanoseconds: .min)
     private var lastConnectionID: UInt64 = 0
 
     package init(id: LoopID, broker: Broker, now: Moment, seed: UInt64) {
@@ -50,15 +54,37 @@ package final class LoopEnvironment {
     /// Begins a call from the host.
     package func begin(at now: Moment) {
         turn.begin(at: now)
-        reports.countAnswered(in: &counters, now: now.instant)
-        guard broker.topology.currentVersion != topology.version else { return }
+        if reports.hasAnswered { reports.countAnswered(in: &counters, now: now.instant) }
+        if broker.topology.currentVersion != topology.version { followTopology() }
+    }
+
+    @inline(never)
+    private func followTopology() {
         topology = broker.topology.current()
         routes = PeerRoutes(topology.image, broker.config)
         topologyChanged()
     }
 
+    /// The registry's services run at their `nextWake` and after a metadata change. One whose deadline becomes earlier
+    /// outside its `advance` must say so here.
+    package func wakeServices(by time: Instant) { servicesDue = min(servicesDue, time) }
+
+    /// No timer or service is due before this.
+    package var nextWake: Instant { min(servicesDue, timers.nextWake ?? .distantFuture) }
+
+    @inline(never)
+    package func runDue() {
+        timers.fire(at: now)
+        guard servicesDue <= now else { return }
+        servicesDue = .distantFuture
+        registry.advance()
+        wakeServices(by: registry.nextWake ?? .distantFuture)
+    }
+
     private func topologyChanged() {
         hasQuotas = !topology.image.clientQuotas.isEmpty
+        (metadataVersion, hasRemoteLogs) = (topology.image.metadataVersion, topology.image.remote.hasLogs)
+        wakeServices(by: now)
         coordinatorTopics = (
             topology.topic(named: CoordinatorKind.group.topic),
             topology.topic(named: CoordinatorKind.transaction.topic),
@@ -76,8 +102,12 @@ package final class LoopEnvironment {
     }
 
     /// - Returns: when to call again, if there are unpublished counts.
-    package func publishCounters() -> Instant? {
+    package func endTurn() -> Instant? {
+        turn.releaseTaken()
+        guard let due = reports.nextPublication(changes: counters.changes) else { return nil }
+        if now < due { return due }
         reports.publish(counters, of: id, to: broker.metrics, at: turn.now)
+        return nil
     }
 
     /// The latency is recorded at the next `begin`, after the host has sent the response.
@@ -85,6 +115,9 @@ package final class LoopEnvironment {
         reports.noteAnswered(context.apiKey, receivedAt: context.receivedAt)
         if !errors.entries.isEmpty { counters.add(errors, of: context.apiKey) }
     }
+
+    /// For a request that is about to be counted. The rest of its duration is queueing.
+    package func countProduceWaits(_ waits: ProducePhases) { reports.noteProduceWaits(waits) }
 
     package func countConsumed(bytes: Int) { reports.noteConsumed(bytes: bytes) }
 

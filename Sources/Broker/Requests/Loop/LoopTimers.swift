@@ -14,12 +14,14 @@ package final class LoopTimers {
     init(now: Instant) { wheel = TimerWheel(now: now) }
 
     var count: Int { wheel.count }
-    package var nextWake: Instant? { wheel.nextWake }
+    /// May be early, after a cancellation.
+    package private(set) var nextWake: Instant?
 
     @discardableResult
     package func schedule(at deadline: Instant, _ action: @escaping () -> Void) -> Timer {
         let timer = Timer(action)
         timer.handle = wheel.set(deadline, timer)
+        if deadline < nextWake ?? .distantFuture { nextWake = wheel.nextWake }
         return timer
     }
 
@@ -28,10 +30,12 @@ package final class LoopTimers {
         guard let timer else { return }
         wheel.cancel(timer.handle)
         (timer.handle, timer.action) = (.none, nil)
+        if wheel.count == 0 { nextWake = nil }
     }
 
     package func fire(at now: Instant) {
         let due = wheel.fire(at: now)
+        nextWake = wheel.nextWake
         for timer in due { timer.handle = .none }
         for timer in due { timer.action.take()?() }
     }

@@ -8,12 +8,21 @@ struct TrafficRecorder {
 
     private var latency: LatencyHistogram = LatencyHistogram()
     private var reported: (producedBytes: UInt64, producedRecords: UInt64) = (0, 0)
+    private var phases: ProducePhases = ProducePhases()
+    /// Of the requests whose duration is not known yet.
+    private var pendingPhases: ProducePhases = ProducePhases()
     private var fetchedBytes: Int64 = 0
     private var reportedAt: Instant
 
     init(now: Instant) { reportedAt = now }
 
-    mutating func recordProduce(nanoseconds: Int64) { latency.record(nanoseconds: nanoseconds) }
+    mutating func recordWaits(_ waits: ProducePhases) { pendingPhases.add(waits) }
+
+    mutating func recordProduce(nanoseconds: Int64) {
+        latency.record(nanoseconds: nanoseconds)
+        pendingPhases.queue = nanoseconds &- pendingPhases.fsync &- pendingPhases.replication
+        phases.add(exchange(&pendingPhases, with: ProducePhases()))
+    }
 
     mutating func recordFetch(bytes: Int) { fetchedBytes += Int64(bytes) }
 
@@ -23,6 +32,7 @@ struct TrafficRecorder {
         sample.producedRecords = Int64(clamping: counters.produceRecords - reported.producedRecords)
         swap(&sample.fetchedBytes, &fetchedBytes)
         swap(&sample.latency, &latency)
+        swap(&sample.phases, &phases)
         let durationMs = min(Self.durationMaxMs, (now.instant - reportedAt) / 1_000_000)
         history.add(sample, endingAt: now.timestamp, durationMs: durationMs)
         reported = (counters.produceBytes, counters.produceRecords)

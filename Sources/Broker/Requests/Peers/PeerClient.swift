@@ -92,7 +92,8 @@ struct PeerClient<Question> {
     private var owners = [UInt64: PeerLane]()  // By connection.
     private var troubles = [BrokerID: (failures: Int, until: Instant)]()
     private var timers: TimerWheel<Due>
-    private var effects: [Effect] = []
+    private var effects = WorkList<Effect>()
+    private var hasNewDeadline = false
     private var failedBrokers: Set<BrokerID> = []
     private var respondingBrokers: Set<BrokerID> = []
     private var lastToken: UInt64 = 0
@@ -112,10 +113,11 @@ struct PeerClient<Question> {
     /// When `advance` is due.
     var nextWake: Instant? { timers.nextWake }
 
+    var needsFlush: Bool { hasNewDeadline || !effects.isEmpty }
+
     mutating func takeEffects() -> [Effect] {
-        if effects.isEmpty { return [] }
-        defer { effects.removeAll(keepingCapacity: true) }
-        return effects
+        hasNewDeadline = false
+        return effects.take()
     }
 
     /// The brokers to which a request other than a probe has failed since the last call.
@@ -155,6 +157,7 @@ struct PeerClient<Question> {
         let clientID = context.map { $0.clientID ?? "" }
         lanes[name] = lane
         lastNumber += 1
+        hasNewDeadline = true
         lane.asked[lastNumber] = Lane.Asked(
             question: question, deadline: timers.set(deadline, .question(name, lastNumber)),
             timeoutNanoseconds: deadline - now, firstDeadline: deadline)
@@ -236,8 +239,7 @@ struct PeerClient<Question> {
         owners[connection.id] = lane.name
         lane.state = .connected(connection)
         lane.handshakeAt = now
-        var hello = ApiVersionsRequest()
-        hello.clientSoftwareName = Self.softwareName
+        var hello = ApiVersionsRequest(clientSoftwareName: Self.softwareName)
         if let origin = lane.origin { (hello.forwardedPrincipal, hello.forwardedAddress) = (origin.principal.name.text, origin.address) }
         lane.link = Link(
             id: LinkID(Int(token)), endpoint: Endpoint(host: connection.peer, port: 0), clientID: clientID, hello: hello,
@@ -286,6 +288,14 @@ struct PeerClient<Question> {
     /// Fails the lane's requests without waiting for their deadlines.
     mutating func abandon(_ name: PeerLane, _ why: String, now: Instant) {
         if let lane = lanes[name] { giveUp(lane, why, now: now) }
+    }
+
+    /// Forgets an idle lane without closing its connection.
+    mutating func detach(_ name: PeerLane) -> BrokerConnection? {
+        guard let lane = lanes[name], lane.asked.isEmpty, case .connected(let connection) = lane.state else { return nil }
+        timers.cancel(lane.timer)
+        (lanes[name], owners[connection.id]) = (nil, nil)
+        return connection
     }
 
     /// Whom the lane served is gone: nothing on it matters any more.

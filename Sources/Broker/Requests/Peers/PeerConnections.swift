@@ -23,6 +23,7 @@ package enum PeerFailure: Error, Equatable {
 package struct PeerPurpose: Hashable, Sendable {
     package static let replication: PeerPurpose = PeerPurpose("replication")
     package static let catchUp: PeerPurpose = PeerPurpose("catchUp")
+    package static let stream: PeerPurpose = PeerPurpose("stream")
     package static let repair: PeerPurpose = PeerPurpose("repair")
     package static let verification: PeerPurpose = PeerPurpose("verification")
     package static let markers: PeerPurpose = PeerPurpose("markers")
@@ -58,6 +59,7 @@ package final class PeerConnections: LoopService {
     private static let drainingBytesMax: Int = 64 << 20
     private static let drainingCountMax: Int = 1024
 
+    package let frameLengths: ClosedRange<Int>
     private let loop: LoopEnvironment
     private var client: PeerClient<Completion>
     private var dialer: PeerDialer
@@ -71,6 +73,7 @@ package final class PeerConnections: LoopService {
     package init(loop: LoopEnvironment, seed: UInt64) {
         self.loop = loop
         dialer = PeerDialer(loop: loop)
+        frameLengths = 4...max(EncodedResponse.bytesMax, 2 * loop.broker.config.socketRequestMaxBytes)
         client = PeerClient(
             clientID: "broker-\(loop.nodeID)", chance: SeededGenerator(seed: seed), now: loop.now)
     }
@@ -238,28 +241,18 @@ package final class PeerConnections: LoopService {
         client.dialFailed(token, reason, now: loop.now)
     }
 
-    package func isAcceptable(frameLength: Int) -> Bool {
-        (4...max(EncodedResponse.bytesMax, 2 * loop.broker.config.socketRequestMaxBytes)).contains(
-            frameLength)
-    }
-
     /// - Returns: the number of bytes consumed.
     package func read(_ bytes: UnsafeRawBufferPointer, from connection: BrokerConnection) -> Int {
-        var consumed = 0
-        while !connection.isClosing, bytes.count - consumed >= 4 {
-            let length = Int(Int32(bigEndian: bytes.loadUnaligned(fromByteOffset: consumed, as: Int32.self)))
-            guard isAcceptable(frameLength: length) else {
-                loop.turn.close(connection)
-                break
-            }
-            guard bytes.count - consumed - 4 >= length else { break }
-            let frame = UnsafeRawBufferPointer(rebasing: bytes[consumed + 4..<consumed + 4 + length])
-            consumed += 4 + length
-            guard let matched = client.receive(frame.bytes, on: connection, now: loop.now) else { continue }
+        connection.readFrames(bytes, lengths: frameLengths, in: loop.turn) { frame in
+            guard let matched = client.receive(frame.bytes, on: connection, now: loop.now) else { return }
             matched.question(
                 .success(Response(frame: frame, bodyAt: matched.bodyAt, version: matched.version)))
         }
-        return consumed
+    }
+
+    /// Gives the caller a connection that has no request in flight.
+    package func takeConnection(to broker: BrokerID, for purpose: PeerPurpose) -> BrokerConnection? {
+        client.detach(PeerLane(broker: broker, purpose: purpose))
     }
 
     package func closed(_ connection: BrokerConnection) {
@@ -307,8 +300,11 @@ package final class PeerConnections: LoopService {
         }
     }
 
+    package var needsFlush: Bool { client.needsFlush }
+
     /// Carries out the pending dials, sends and failures.
     package func flush() {
+        defer { loop.wakeServices(by: client.nextWake ?? .distantFuture) }
         while case let effects = client.takeEffects(), !effects.isEmpty {
             for effect in effects {
                 switch effect {

@@ -133,8 +133,7 @@ extension AdminConnection {
     package func coordinator(of name: ExactText, isGroup: Bool = true) throws -> BrokerID {
         let route: AdminRoute = isGroup ? .group(name) : .transaction(name)
         if let known = coordinators?[route] { return known }
-        var request = FindCoordinatorRequest()
-        (request.key, request.keyType) = (name.text, isGroup ? 0 : 1)
+        let request = FindCoordinatorRequest(key: name.text, keyType: isGroup ? 0 : 1)
         let response = try call(request, to: .any, versionMax: 3)
         try ClientError.check(response.errorCode, "\(isGroup ? "group" : "transactional id") \(name)")
         coordinators?[route] = BrokerID(response.nodeId)

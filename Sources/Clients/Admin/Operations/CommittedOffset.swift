@@ -15,17 +15,11 @@ extension OffsetFetchRequest {
     package static func call(
         for ids: [String], in places: [TopicPartition]?, isStable: Bool, topicIDs: [String: TopicID] = [:]
     ) -> MessageCall<Self> {
-        var request = OffsetFetchRequest()
-        request.requireStable = isStable
+        var request = OffsetFetchRequest(requireStable: isStable)
         request.groups = ids.map { id in
-            var group = OffsetFetchRequestGroup()
-            group.groupId = id
+            var group = OffsetFetchRequestGroup(groupId: id)
             group.topics = places?.byTopic.map { name, places in
-                var topic = OffsetFetchRequestTopics()
-                (topic.name, topic.topicId, topic.partitionIndexes) = (
-                    name, topicIDs[name] ?? .zero, places.map(\.partition)
-                )
-                return topic
+                .init(name: name, topicId: topicIDs[name] ?? .zero, partitionIndexes: places.map(\.partition))
             }
             return group
         }
@@ -72,15 +66,12 @@ extension OffsetCommitRequest {
         topicIDs: [String: TopicID] = [:],
         fill: (inout OffsetCommitRequestPartition, Position) -> Void
     ) -> MessageCall<Self> {
-        var request = OffsetCommitRequest()
-        request.groupId = group
+        var request = OffsetCommitRequest(groupId: group)
         if let member { (request.memberId, request.generationIdOrMemberEpoch) = member }
         request.topics = positions.keys.byTopic.map { name, places in
-            var topic = OffsetCommitRequestTopic()
-            (topic.name, topic.topicId) = (name, topicIDs[name] ?? .zero)
+            var topic = OffsetCommitRequestTopic(name: name, topicId: topicIDs[name] ?? .zero)
             topic.partitions = places.map { place in
-                var part = OffsetCommitRequestPartition()
-                part.partitionIndex = place.partition
+                var part = OffsetCommitRequestPartition(partitionIndex: place.partition)
                 fill(&part, positions[place]!)
                 return part
             }

@@ -23,8 +23,7 @@ package struct GroupOperations {
 
     /// - Parameter types: empty for all.
     package func list(types: [String] = []) throws -> [Listed] {
-        var request = ListGroupsRequest()
-        request.typesFilter = types
+        let request = ListGroupsRequest(typesFilter: types)
         let own: [(broker: BrokerID, response: ListGroupsResponse)]? = try broker.map {
             [($0, try connection.call(each: [(MessageCall(request), .broker($0))], withinMs: withinMs)[0])]
         }
@@ -43,9 +42,7 @@ package struct GroupOperations {
     package func describe(_ ids: [String], withHistory: Bool = false) throws -> Results<DescribedGroup> {
         var found: Results<DescribedGroup> = [:]
         var others: [String] = []
-        let classic = try query(ids, DescribeGroupsRequest()) {
-            ($0.groups, $0.includeRebalances) = ($1, withHistory)
-        }
+        let classic = try query(ids) { DescribeGroupsRequest(groups: $0, includeRebalances: withHistory) }
         for group in classic.flatMap(\.groups) {
             let missing = ErrorCode.groupIdNotFound.rawValue
             let code = group.errorCode == 0 && group.groupState == "Dead" ? missing : group.errorCode
@@ -53,8 +50,8 @@ package struct GroupOperations {
             found[group.groupId] = Self.result(DescribedGroup(group), code, group.errorMessage)
         }
         do {
-            let newer = try query(others, ConsumerGroupDescribeRequest()) {
-                ($0.groupIds, $0.includeRebalances) = ($1, withHistory)
+            let newer = try query(others) {
+                ConsumerGroupDescribeRequest(groupIds: $0, includeRebalances: withHistory)
             }
             for group in newer.flatMap(\.groups) where ErrorCode.of(group.errorCode) != .unsupportedVersion {
                 found[group.groupId] = Self.result(DescribedGroup(group), group.errorCode, group.errorMessage)
@@ -63,8 +60,8 @@ package struct GroupOperations {
                 [.groupIdNotFound, .unsupportedVersion].contains(ErrorCode.of($0.errorCode))
             }
             // The history comes with the reason why a group is not ready.
-            let streams = try query(rest.map(\.groupId), StreamsGroupDescribeRequest()) {
-                ($0.groupIds, $0.includeRebalances) = ($1, true)
+            let streams = try query(rest.map(\.groupId)) {
+                StreamsGroupDescribeRequest(groupIds: $0, includeRebalances: true)
             }
             for group in streams.flatMap(\.groups)
             where ![.groupIdNotFound, .unsupportedVersion].contains(ErrorCode.of(group.errorCode)) {
@@ -78,19 +75,15 @@ package struct GroupOperations {
     }
 
     package func describeShareGroups(_ ids: [String]) throws -> Results<DescribedGroup> {
-        try query(ids, ShareGroupDescribeRequest()) { $0.groupIds = $1 }.flatMap(\.groups).reduce(into: [:]) {
+        try query(ids) { ShareGroupDescribeRequest(groupIds: $0) }.flatMap(\.groups).reduce(into: [:]) {
             $0[$1.groupId.exact] = Self.result(DescribedGroup($1), $1.errorCode, $1.errorMessage)
         }
     }
 
     package func partitions(ofShareGroups ids: [String]) throws -> Results<[QueuePartition]> {
-        let responses = try query(ids, DescribeShareGroupOffsetsRequest()) { request, ids in
-            request.includeCounts = true
-            request.groups = ids.map { id in
-                var group = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup()
-                (group.groupId, group.topics) = (id, nil)
-                return group
-            }
+        let responses = try query(ids) { ids in
+            DescribeShareGroupOffsetsRequest(
+                groups: ids.map { .init(groupId: $0, topics: nil) }, includeCounts: true)
         }
         return responses.flatMap(\.groups).reduce(into: [:]) {
             $0[$1.groupId.exact] = Self.result(QueuePartition.all(in: $1), $1.errorCode, $1.errorMessage)
@@ -160,8 +153,7 @@ package struct GroupOperations {
     }
 
     package func delete(_ group: String) throws -> ErrorCode {
-        var request = DeleteGroupsRequest()
-        request.groupsNames = [group]
+        let request = DeleteGroupsRequest(groupsNames: [group])
         return .of(try connection.call(request, to: .group(group.exact)).results.first?.errorCode ?? -1)
     }
 
@@ -172,13 +164,9 @@ package struct GroupOperations {
     }
 
     private func query<Request: RequestMessage>(
-        _ ids: [String], _ empty: Request, fill: (inout Request, [String]) -> Void
+        _ ids: [String], _ request: ([String]) -> Request
     ) throws -> [Request.Response] {
-        let calls = batches(of: ids).map { ids, route in
-            var request = empty
-            fill(&request, ids)
-            return (call: MessageCall(request), route: route)
-        }
+        let calls = batches(of: ids).map { (call: MessageCall(request($0.ids)), route: $0.route) }
         return try connection.call(each: calls, withinMs: withinMs)
     }
 

@@ -91,21 +91,29 @@ package struct OffsetOperations {
         return places.map { ($0, starts[$0]!, ends[$0]!, found[$0]!) }
     }
 
+    /// Omits the partitions whose leaders do not respond in time.
+    package func nonEmpty(_ places: [TopicPartition]) throws -> [TopicPartition] {
+        let ends = try list(places, at: ListOffsetsRequest.latest, withinMs: Self.electionMs)
+        let starts = try list(places, at: ListOffsetsRequest.earliest, withinMs: Self.electionMs)
+        return places.filter {
+            guard case .success(let start) = starts[$0], case .success(let end) = ends[$0] else {
+                return false
+            }
+            return start.offset < end.offset
+        }
+    }
+
     package func deleteRecords(
         before offsets: [(TopicPartition, Int64)], at leader: BrokerID, timeoutMs: Int64
     ) throws
         -> [(TopicPartition, ErrorCode)]
     {
-        var request = DeleteRecordsRequest()
-        request.timeoutMs = Int32(clamping: timeoutMs)
+        var request = DeleteRecordsRequest(timeoutMs: Int32(clamping: timeoutMs))
         request.topics = Dictionary(grouping: offsets, by: \.0.topic).sorted { $0.key < $1.key }.map {
             name, offsets in
-            var topic = DeleteRecordsRequest.DeleteRecordsTopic()
-            topic.name = name
+            var topic = DeleteRecordsRequest.DeleteRecordsTopic(name: name)
             topic.partitions = offsets.map { place, offset in
-                var part = DeleteRecordsRequest.DeleteRecordsPartition()
-                (part.partitionIndex, part.offset) = (place.partition, offset)
-                return part
+                .init(partitionIndex: place.partition, offset: offset)
             }
             return topic
         }

@@ -14,9 +14,8 @@ package struct TransactionOperations {
 
     /// - Throws: `ResourceError` for a broker's refusal.
     package func list(states: [String], producers: [Int64] = [], pattern: String? = nil) throws -> [Listed] {
-        var request = ListTransactionsRequest()
-        (request.stateFilters, request.producerIdFilters) = (states, producers)
-        request.transactionalIdPattern = pattern
+        let request = ListTransactionsRequest(
+            stateFilters: states, producerIdFilters: producers, transactionalIdPattern: pattern)
         let responses = try connection.callCoordinators(request, versionMin: pattern == nil ? 0 : 2)
         return try responses.flatMap { broker, response -> [Listed] in
             if let state = response.unknownStateFilters.first { throw UnknownStateError(state: state) }
@@ -30,8 +29,7 @@ package struct TransactionOperations {
 
     /// - Parameter ids: of one coordinator, unless the broker forwards.
     package func describe(_ ids: [String]) throws -> [DescribeTransactionsResponse.TransactionState] {
-        var request = DescribeTransactionsRequest()
-        request.transactionalIds = ids
+        let request = DescribeTransactionsRequest(transactionalIds: ids)
         return ids.isEmpty
             ? [] : try connection.call(request, to: .transaction(ids[0].exact)).transactionStates
     }

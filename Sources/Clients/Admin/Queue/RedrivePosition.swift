@@ -62,9 +62,8 @@ package final class RedrivePosition {
 
     /// - Parameter epoch: 0 joins, and -1 leaves.
     private func heartbeat(epoch: Int32) throws -> ErrorCode {
-        var request = ConsumerGroupHeartbeatRequest()
-        (request.groupId, request.instanceId) = (group, Self.instanceID)
-        (request.memberId, request.memberEpoch) = (memberID, epoch)
+        var request = ConsumerGroupHeartbeatRequest(
+            groupId: group, memberId: memberID, memberEpoch: epoch, instanceId: Self.instanceID)
         if epoch == 0 {
             (request.rebalanceTimeoutMs, request.subscribedTopicNames) = (60_000, [])
             request.topicPartitions = []

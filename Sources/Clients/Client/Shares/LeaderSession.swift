@@ -26,38 +26,26 @@ struct LeaderSession: Sendable {
         _ wanted: [SharePartitionID], recordsMax: Int, waitMs: Int32,
         acknowledging entries: [PendingAcknowledgements.Entry], at now: Instant
     ) -> any ClientCall {
-        var request = ShareFetchRequest()
-        (request.groupId, request.memberId, request.shareSessionEpoch) = (
-            settings.group, settings.memberID, epoch
-        )
-        (request.maxWaitMs, request.minBytes, request.maxBytes) = (waitMs, 1, 16 << 20)
-        (request.maxRecords, request.batchSize) = (
-            Int32(clamping: recordsMax), Int32(clamping: max(1, recordsMax))
-        )
-        request.shareAcquireMode = settings.limitsRecords ? 1 : 0
+        var request = ShareFetchRequest(
+            groupId: settings.group, memberId: settings.memberID, shareSessionEpoch: epoch, maxWaitMs: waitMs,
+            minBytes: 1, maxBytes: 16 << 20, maxRecords: Int32(clamping: recordsMax),
+            batchSize: Int32(clamping: max(1, recordsMax)), shareAcquireMode: settings.limitsRecords ? 1 : 0)
         var named = Dictionary(grouping: entries, by: \.value.partition)
         if wanted != partitions {
             for added in Set(wanted).subtracting(partitions) where named[added] == nil { named[added] = [] }
             request.forgottenTopicsData = Self.byTopic(Set(partitions).subtracting(wanted)).map {
                 id, removed in
-                var topic = ShareFetchRequest.ForgottenTopic()
-                (topic.topicId, topic.partitions) = (id, removed.map(\.index))
-                return topic
+                ShareFetchRequest.ForgottenTopic(topicId: id, partitions: removed.map(\.index))
             }
         }
         request.topics = Self.byTopic(named.keys).map { id, members in
-            var topic = ShareFetchRequest.FetchTopic()
-            topic.topicId = id
+            var topic = ShareFetchRequest.FetchTopic(topicId: id)
             topic.partitions = members.map { member in
-                var partition = ShareFetchRequest.FetchPartition()
-                partition.partitionIndex = member.index
+                var partition = ShareFetchRequest.FetchPartition(partitionIndex: member.index)
                 partition.acknowledgementBatches = named[member]!.map {
-                    var batch = ShareFetchRequest.AcknowledgementBatch()
-                    (batch.firstOffset, batch.lastOffset) = (
-                        $0.value.offsets.lowerBound, $0.value.offsets.upperBound
-                    )
-                    batch.acknowledgeTypes = [$0.value.kind.rawValue]
-                    return batch
+                    .init(
+                        firstOffset: $0.value.offsets.lowerBound, lastOffset: $0.value.offsets.upperBound,
+                        acknowledgeTypes: [$0.value.kind.rawValue])
                 }
                 return partition
             }
@@ -72,24 +60,18 @@ struct LeaderSession: Sendable {
     mutating func acknowledge(_ entries: [PendingAcknowledgements.Entry], closes: Bool, at now: Instant)
         -> any ClientCall
     {
-        var request = ShareAcknowledgeRequest()
-        (request.groupId, request.memberId) = (settings.group, settings.memberID)
-        request.shareSessionEpoch = closes ? -1 : epoch
-        request.isRenewAck = entries.contains { $0.value.kind == .renew }
+        var request = ShareAcknowledgeRequest(
+            groupId: settings.group, memberId: settings.memberID, shareSessionEpoch: closes ? -1 : epoch,
+            isRenewAck: entries.contains { $0.value.kind == .renew })
         let named = Dictionary(grouping: entries, by: \.value.partition)
         request.topics = Self.byTopic(named.keys).map { id, members in
-            var topic = ShareAcknowledgeRequest.AcknowledgeTopic()
-            topic.topicId = id
+            var topic = ShareAcknowledgeRequest.AcknowledgeTopic(topicId: id)
             topic.partitions = members.map { member in
-                var partition = ShareAcknowledgeRequest.AcknowledgePartition()
-                partition.partitionIndex = member.index
+                var partition = ShareAcknowledgeRequest.AcknowledgePartition(partitionIndex: member.index)
                 partition.acknowledgementBatches = named[member]!.map {
-                    var batch = ShareAcknowledgeRequest.AcknowledgementBatch()
-                    (batch.firstOffset, batch.lastOffset) = (
-                        $0.value.offsets.lowerBound, $0.value.offsets.upperBound
-                    )
-                    batch.acknowledgeTypes = [$0.value.kind.rawValue]
-                    return batch
+                    .init(
+                        firstOffset: $0.value.offsets.lowerBound, lastOffset: $0.value.offsets.upperBound,
+                        acknowledgeTypes: [$0.value.kind.rawValue])
                 }
                 return partition
             }

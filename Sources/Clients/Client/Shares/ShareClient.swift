@@ -14,6 +14,8 @@ package struct ShareClient: ClientMachine, Sendable {
         package var limitsRecords: Bool = true
         /// Nothing is fetched from a topic with another id, where a first fetch would fix the group's start.
         package var onlyTopicID: TopicID?
+        /// The group has a `share.auto.offset.reset`, which may be too new for a leader to know.
+        package var awaitsStartSetting: Bool = false
 
         package init(group: String, memberID: String, topics: [String]) {
             (self.group, self.memberID, self.topics) = (group, memberID, topics)
@@ -36,6 +38,7 @@ package struct ShareClient: ClientMachine, Sendable {
     package private(set) var requestCount: Int = 0
     private let settings: Settings
     private var membership: ShareMembership
+    private var startCheck: QueueStartCheck?
     private var pending: PendingAcknowledgements = PendingAcknowledgements()
     /// A session's token is its index plus 1.
     private var sessions: [(broker: BrokerID, session: LeaderSession)] = []
@@ -53,6 +56,7 @@ package struct ShareClient: ClientMachine, Sendable {
         cluster.failsOverEarly = true
         (self.cluster, self.settings) = (Cluster(cluster), settings)
         membership = ShareMembership(settings)
+        if settings.awaitsStartSetting { startCheck = QueueStartCheck(group: settings.group) }
         self.cluster.follow(settings.topics)
     }
 
@@ -73,7 +77,7 @@ package struct ShareClient: ClientMachine, Sendable {
     }
     /// The group has a topic other than `onlyTopicID`.
     package var hasOtherTopic: Bool {
-        membership.assignment.contains { $0.topic != settings.onlyTopicID ?? $0.topic }
+        settings.onlyTopicID.map { id in membership.assignment.contains { $0.topic != id } } ?? false
     }
     package var isClosed: Bool { membership.hasLeft }
 
@@ -116,7 +120,7 @@ package struct ShareClient: ClientMachine, Sendable {
     package mutating func accept(_ frame: RawSpan, on link: LinkID, at now: Instant) {
         let viewAge = cluster.viewAge
         guard let reply = cluster.receive(frame, on: link, at: now) else {
-            if cluster.viewAge != viewAge { findLeaders() }
+            if cluster.viewAge != viewAge { findLeaders(at: now) }
             return
         }
         var at = reply.bodyAt
@@ -132,7 +136,7 @@ package struct ShareClient: ClientMachine, Sendable {
                 let assignment = membership.assignment
                 membership.received(
                     try ShareGroupHeartbeatResponse(frame, &at, version: reply.version), at: now)
-                if membership.assignment != assignment { findLeaders() }
+                if membership.assignment != assignment { findLeaders(at: now) }
             default:
                 membership.received(try FindCoordinatorResponse(frame, &at, version: reply.version), at: now)
             }
@@ -191,11 +195,14 @@ package struct ShareClient: ClientMachine, Sendable {
             ?? .none
     }
 
-    private mutating func findLeaders() {
+    private mutating func findLeaders(at now: Instant) {
         let view = cluster.view
         let wanted = membership.assignment.filter { $0.topic == settings.onlyTopicID ?? $0.topic }
         led = Dictionary(grouping: wanted) { Self.leader(of: $0, in: view) }
         lacksLeaders = led.removeValue(forKey: .none) != nil
+        for broker in led.keys.sorted() where startCheck?.admits(broker, in: &cluster, at: now) == false {
+            (led[broker], lacksLeaders) = (nil, true)
+        }
         if lacksLeaders { cluster.refresh() }
         for broker in view.brokers.keys.sorted() where !sessions.contains(where: { $0.broker == broker }) {
             sessions.append((broker, LeaderSession(settings)))
@@ -203,6 +210,7 @@ package struct ShareClient: ClientMachine, Sendable {
     }
 
     private mutating func advance(at now: Instant) -> [LinkEffect] {
+        if startCheck?.receive(from: &cluster) == true { findLeaders(at: now) }
         var failures = cluster.takeFailures()
         repeat {
             for failure in failures { fail(failure.token, failure.error, at: now) }

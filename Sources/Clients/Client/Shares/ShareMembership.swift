@@ -33,12 +33,10 @@ struct ShareMembership: Sendable {
         guard let due, due <= now else { return nil }
         isWaiting = true
         guard let coordinator else {
-            var request = FindCoordinatorRequest()
-            request.coordinatorKeys = [settings.group]
+            let request = FindCoordinatorRequest(coordinatorKeys: [settings.group])
             return (MessageCall(request, versionMin: 4), .any)
         }
-        var request = ShareGroupHeartbeatRequest()
-        (request.groupId, request.memberId) = (settings.group, settings.memberID)
+        var request = ShareGroupHeartbeatRequest(groupId: settings.group, memberId: settings.memberID)
         if isLeaving { epoch = -1 }
         request.memberEpoch = epoch
         // A full request is answered with the assignment, so a lost response does no harm.

@@ -1,5 +1,6 @@
 import Glibc
 import Records
+import Vocabulary
 
 /// `.index`, `.timeindex` and `.txnindex` files, checked against the segment beside them.
 package struct IndexDump {
@@ -77,7 +78,7 @@ package struct IndexDump {
             }
             last = (offset, position)
             guard let places else { continue }
-            let at = lowerBound(places.count) { places[$0].position < position }
+            let at = places.partitionPoint { $0.position >= position }
             if at == places.count || places[at].position != position {
                 dump.problem(path, "entry \(index): no batch begins at position \(position)")
             } else if offset < places[at].base || at > 0 && places[at - 1].last >= offset {
@@ -131,15 +132,5 @@ package struct IndexDump {
             dump.line("  producer \(producer) aborted offsets \(first)-\(last) last stable offset \(stable)")
             if first > last { dump.problem(path, "entry \(index) ends before it begins") }
         }
-    }
-
-    /// The first of `count` for which `isBefore` is false.
-    private func lowerBound(_ count: Int, _ isBefore: (Int) -> Bool) -> Int {
-        var (low, high) = (0, count)
-        while low < high {
-            let middle = (low + high) / 2
-            if isBefore(middle) { low = middle + 1 } else { high = middle }
-        }
-        return low
     }
 }

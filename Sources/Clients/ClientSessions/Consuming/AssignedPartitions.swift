@@ -10,7 +10,10 @@ package final class AssignedPartitions {
     private(set) var hasDroppedUncommitted: Bool = false
     /// Those partitions, until they return records again.
     private var dropped: Set<TopicPartition> = []
+    /// Their seeks were not committed, which the next commit reports.
+    private var droppedSeeks: Set<TopicPartition> = []
     private let settings: ConsumerSettings
+    private let reports: SessionReports
     private var slots: [TopicPartition: PartitionProgress] = [:]
     private var former: [TopicPartition: PartitionProgress] = [:]
     private var lastSerial: Int
@@ -26,20 +29,30 @@ package final class AssignedPartitions {
     private var rebalances: RebalanceLog = RebalanceLog()
     private var needsStep: Bool = false
 
-    init(_ settings: ConsumerSettings) { (self.settings, lastSerial) = (settings, settings.firstSerial) }
+    init(_ settings: ConsumerSettings, _ reports: SessionReports = SessionReports()) {
+        (self.settings, self.reports, lastSerial) = (settings, reports, settings.firstSerial)
+    }
 
     // MARK: - For the application
 
     package var places: [TopicPartition] { slots.keys.sorted() }
     /// A partition whose seek has no offset yet.
     func unresolvedSeek(expecting chosen: Set<TopicPartition>) -> TopicPartition? {
-        places { $0.isSought && $0.position == nil && !$0.isRevoked }.first
+        places {
+            ($0.isSought || $0.hasUncommittedSeek && $0.lookup == nil) && $0.position == nil
+                && isFetchable($0)
+        }.first
             ?? seeks.keys.filter(chosen.contains).min()
+    }
+
+    /// A revoked partition can still be committed, which needs the offset of its seek.
+    private func isFetchable(_ slot: PartitionProgress) -> Bool {
+        !slot.isRevoked || slot.hasUncommittedSeek && slot.position == nil && seeks[slot.place] == nil
     }
 
     /// A commit would leave these out, as it can after a failed transaction.
     var seeksAwaitingLookup: [TopicPartition] {
-        places { $0.lookup != nil && $0.hasUncommittedMove && !$0.isRevoked }
+        places { $0.lookup != nil && $0.hasUncommittedSeek && isFetchable($0) }
     }
 
     var unconfirmed: (place: TopicPartition, offset: Int64)? {
@@ -65,15 +78,27 @@ package final class AssignedPartitions {
     /// The records that are not confirmed will be returned again.
     package func returnUnconfirmed() {
         for slot in exchange(&held, with: []) {
+            if !settings.topics.isEmpty { adoptWaitingSeek(slot) }
             slot.returnUnprocessed()
             restart(slot.place)
         }
     }
 
     package func seek(_ place: TopicPartition, to start: ReadStart) {
-        // Without a group, nothing else remains of a partition that is about to be dropped.
-        if settings.group == nil, slots[place]?.isRevoked == true { seeks[place] = start }
-        if slots[place] == nil { seeks[place] = start } else { move(place, to: start, isSought: true) }
+        // The application has removed the partition, so the seek is for its next assignment.
+        if settings.group == nil || settings.topics.isEmpty, slots[place]?.isRevoked == true {
+            seeks[place] = start
+        }
+        guard let slot = slots[place] else {
+            // A member cannot know whether its partition has just moved.
+            if !settings.topics.isEmpty, former[place] != nil, rebalances.noteLateSeek(in: place) {
+                droppedSeeks.insert(place)
+            }
+            return seeks[place] = start
+        }
+        droppedSeeks.remove(place)
+        if rebalances.isAnnouncing(place) { slot.rebaseLoss() }
+        move(place, to: start, isSought: true, leaderEpoch: slot.leaderEpoch(at: start))
     }
 
     package func setPaused(_ isPaused: Bool, _ places: [TopicPartition]) {
@@ -83,9 +108,14 @@ package final class AssignedPartitions {
     }
 
     /// The same event until `finishRebalance`.
-    package func nextRebalance() -> Rebalance? { rebalances.isPending ? rebalances.next() : nil }
+    package func nextRebalance() -> Rebalance? {
+        guard rebalances.isPending, let event = rebalances.next() else { return nil }
+        if event.kind == .lost { didGiveUp(event.places) }
+        return event
+    }
+
     package func finishRebalance() {
-        rebalances.finish()
+        if let event = rebalances.finish(), event.kind == .revoked { didGiveUp(event.places) }
         reopenReturned()
     }
     /// Reports all partitions as revoked. They stay assigned, so the application can still commit.
@@ -130,10 +160,11 @@ package final class AssignedPartitions {
     var holdsRevoked: Bool {
         rebalances.delaysRevocation || held.contains { $0.isRevoked && slots[$0.place] === $0 }
     }
-    var lookups: [TopicPartition: Int] { slots.compactMapValues { $0.isRevoked ? nil : $0.lookup } }
+    var lookups: [TopicPartition: Int] { slots.compactMapValues { isFetchable($0) ? $0.lookup : nil } }
 
     /// The other partitions return no more records, and stay until `dropRevoked`.
     func assign(_ places: Set<TopicPartition>) {
+        for slot in slots.values where places.contains(slot.place) && isAbandoned(slot) { drop(slot) }
         for slot in slots.values where slot.isRevoked == places.contains(slot.place) {
             slot.isRevoked.toggle()
             seeks[slot.place] = nil
@@ -142,6 +173,36 @@ package final class AssignedPartitions {
         for place in places.filter({ slots[$0] == nil }).sorted() { open(place) }
         if settings.reportsRebalances { rebalances.didAssign(places) }
         reopenReturned()
+    }
+
+    /// The application has removed the partition itself, and may not have processed its last records.
+    private func isAbandoned(_ slot: PartitionProgress) -> Bool {
+        guard settings.topics.isEmpty, slot.isRevoked else { return false }
+        // Starting at the end again would skip more.
+        guard let group = settings.group else { return settings.start != .end }
+        return slot.isHeld || !group.commitsAutomatically && slot.hasUncommitted
+    }
+
+    /// The application may discard the uncommitted records of these partitions.
+    private func didGiveUp(_ places: Set<TopicPartition>) {
+        guard settings.group?.commitsAutomatically == false, !settings.topics.isEmpty else { return }
+        for place in places { returnLost(in: place) }
+    }
+
+    /// A seek that has followed the loss of its partition passes no lost record, like one that preceded it.
+    private func returnLost(in place: TopicPartition) {
+        guard let slot = slots[place] ?? former[place], slot.hasLoss else { return }
+        adoptWaitingSeek(slot)
+        slot.returnLost()
+        slot.requireLookup()
+        restart(place)
+    }
+
+    private func adoptWaitingSeek(_ slot: PartitionProgress) {
+        guard former[slot.place] === slot, let start = seeks.removeValue(forKey: slot.place) else { return }
+        lastSerial += 1
+        slot.move(to: start, isSought: true, leaderEpoch: slot.leaderEpoch(at: start), serial: lastSerial)
+        noteDroppedSeek(of: slot)
     }
 
     /// The application has given up the uncommitted records of a partition that came back before it was dropped.
@@ -159,10 +220,11 @@ package final class AssignedPartitions {
         let isAdded = place.partition >= firstPartitionCounts[place.topic] ?? .max
         let slot = PartitionProgress(place, serial: lastSerial, start: isAdded ? .beginning : settings.start)
         if let group = settings.group {
+            slot.requireLookup()
             if let old = former.removeValue(forKey: place) {
                 slot.resume(old, keepsProcessed: group.commitsAutomatically)
+                held = held.map { $0 === old ? slot : $0 }
             }
-            slot.requireLookup()
         }
         slots[place] = slot
         if let start = seeks.removeValue(forKey: place) { move(place, to: start, isSought: true) }
@@ -175,14 +237,39 @@ package final class AssignedPartitions {
         if slot.hasUncommitted {
             hasDroppedUncommitted = true
             dropped.insert(slot.place)
+            slot.noteLoss()
         }
+        noteDroppedSeek(of: slot)
         (slots[slot.place], former[slot.place]) = (nil, slot)
+        changed.insert(slot.place)
         rebalances.didDrop(slot.place)
+    }
+
+    func didClose() { for (_, slot) in slots.sorted(by: { $0.key < $1.key }) { noteDroppedSeek(of: slot) } }
+
+    private func noteDroppedSeek(of slot: PartitionProgress) {
+        guard let group = settings.group, slot.hasUncommittedSeek, seeks[slot.place] == nil else { return }
+        droppedSeeks.insert(slot.place)
+        if group.commitsAutomatically { reports.warn(.seekNotCommitted(slot.place)) }
+    }
+
+    /// The seeks that a commit of these checkpoints leaves out.
+    func omittedSeeks(from checkpoints: Checkpoints) -> Set<TopicPartition> {
+        droppedSeeks.union(
+            places { $0.hasUncommittedSeek && checkpoints[$0.place] == nil && seeks[$0.place] == nil })
+    }
+
+    func takeError(forSeeks omitted: Set<TopicPartition>) -> SessionError? {
+        droppedSeeks.subtract(omitted)
+        return omitted.min().map {
+            .conflict("\($0): the seek was not committed, because the partition or its position has moved")
+        }
     }
 
     func didLookUp(_ place: TopicPartition, lookup: Int?, stored: ReadPosition?) {
         guard let slot = slots[place], lookup != nil, slot.lookup == lookup else { return }
         slot.didLookUp(stored)
+        if slot.hasUncommittedSeek { droppedSeeks.remove(place) }
         restart(place)
     }
 
@@ -198,7 +285,36 @@ package final class AssignedPartitions {
         }
     }
 
-    func requireRenewal() { for slot in slots.values { slot.needsRenewal = true } }
+    /// All returned records, except in partitions that the application has given up, where it may have discarded them.
+    /// Those are dropped now, because the group may not have had its turn yet.
+    func prepareCommit() -> Checkpoints {
+        if settings.group?.commitsAutomatically == false {
+            for place in places(where: { $0.hasUncommitted && !$0.isHeld && isGivenUp($0) }) {
+                guard let slot = slots[place] else { continue }
+                drop(slot)
+                if !slot.isRevoked { open(place) }
+            }
+        }
+        return checkpoints(includesUnprocessed: true)
+    }
+
+    private func isGivenUp(_ slot: PartitionProgress) -> Bool {
+        if settings.reportsRebalances { return !rebalances.isOwned(slot.place) }
+        return settings.topics.isEmpty && slot.isRevoked
+    }
+
+    func requireRenewal() { for slot in slots.values where !slot.isRevoked { slot.needsRenewal = true } }
+
+    func isRenewal(_ checkpoint: Checkpoint, of place: TopicPartition) -> Bool {
+        committed(in: place) == checkpoint.position.offset && slots[place]?.hasUncommittedSeek == false
+    }
+
+    /// A revocation is repeated while its commit throws, which would never end for a deleted topic.
+    func dropRevoked(refused checkpoints: Checkpoints) {
+        for place in valid(checkpoints).keys.sorted() {
+            if let slot = slots[place], slot.isRevoked, slot.needsRenewal, !slot.isHeld { drop(slot) }
+        }
+    }
 
     func committed(in place: TopicPartition) -> Int64? { slots[place]?.committed }
 
@@ -212,7 +328,7 @@ package final class AssignedPartitions {
 
     /// Without a confirmation, the group may have either offset.
     func willCommit(_ checkpoints: Checkpoints) {
-        for place in checkpoints.keys { slots[place]?.needsRenewal = true }
+        for (place, checkpoint) in checkpoints { slots[place]?.willCommit(checkpoint.position.offset) }
     }
 
     func didCommit(_ checkpoints: Checkpoints) {
@@ -221,13 +337,16 @@ package final class AssignedPartitions {
 
     /// - Returns: whether returned records can no longer be committed.
     func takeLoss() -> Bool {
-        hasDroppedUncommitted = false
+        if exchange(&hasDroppedUncommitted, with: false) {
+            for slot in [slots.values, former.values].joined() { slot.forgetLoss() }
+        }
         return !exchange(&dropped, with: []).isEmpty
     }
 
     /// These partitions, and those with uncommitted records, continue at what the group has stored.
     func rewind(_ places: some Sequence<TopicPartition>, includesUncommitted: Bool) {
         let places = Set(places)
+        if includesUncommitted { for place in self.places + former.keys.sorted() { returnLost(in: place) } }
         for slot in slots.values
         where places.contains(slot.place) || includesUncommitted && slot.hasUncommitted {
             slot.returnUncommitted()
@@ -252,7 +371,7 @@ package final class AssignedPartitions {
     /// - Returns: no progress for a partition that must not be fetched.
     func takeChanges() -> [(place: TopicPartition, progress: PartitionProgress?)] {
         exchange(&changed, with: []).sorted().map { place in
-            guard let slot = slots[place], slot.lookup == nil, !slot.isRevoked else { return (place, nil) }
+            guard let slot = slots[place], slot.lookup == nil, isFetchable(slot) else { return (place, nil) }
             // A paused partition is fetched until its position is known, or `latest` would move on.
             return (place, paused.contains(place) && slot.position != nil ? nil : slot)
         }
@@ -277,7 +396,7 @@ package final class AssignedPartitions {
     func didLocate(_ place: TopicPartition, at offset: Offset, leaderEpoch: Int32 = -1) {
         let position = ReadPosition(offset: offset.value, leaderEpoch: leaderEpoch)
         if current(place)?.didLocate(at: position) == true { restart(place) }
-        if paused.contains(place) { changed.insert(place) }
+        if paused.contains(place) || slots[place]?.isRevoked == true { changed.insert(place) }
     }
 
     func add(_ chunk: FetchedChunk) {

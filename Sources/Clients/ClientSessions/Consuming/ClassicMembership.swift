@@ -61,10 +61,8 @@ final class ClassicMembership: GroupMembership {
             if partitionCounts.contains(where: { view.topics[$0]?.partitions.count != $1 }) {
                 state = .mustJoin
             }
-            var request = HeartbeatRequest()
-            (request.groupId, request.memberId, request.generationId) = (
-                group.name, identity.id, identity.epoch
-            )
+            let request = HeartbeatRequest(
+                groupId: group.name, generationId: identity.epoch, memberId: identity.id)
             send(MessageCall(request), then: finish) { [unowned self] response, now in
                 due = now.adding(milliseconds: Int64(min(3000, group.sessionTimeoutMs / 3)))
                 return outcome(of: response.errorCode) ?? .confirmed
@@ -73,8 +71,8 @@ final class ClassicMembership: GroupMembership {
     }
 
     func leave(retriesUntil: Instant) {
-        var (request, member) = (LeaveGroupRequest(), LeaveGroupRequest.MemberIdentity())
-        member.memberId = identity.id
+        var request = LeaveGroupRequest()
+        let member = LeaveGroupRequest.MemberIdentity(memberId: identity.id)
         (request.groupId, request.members, identity, state) = (group.name, [member], ("", -1), .mustJoin)
         if member.memberId.isEmpty { return }
         channel.send(MessageCall(request, versionMin: 3), to: group.key, retriesUntil: retriesUntil) { _, _ in
@@ -83,17 +81,13 @@ final class ClassicMembership: GroupMembership {
     }
 
     private func join(then finish: @escaping Finish) {
-        var (request, offer, subscription) = (
-            JoinGroupRequest(), JoinGroupRequest.JoinGroupRequestProtocol(), ConsumerProtocolSubscription()
-        )
-        subscription.topics = topics
-        (offer.name, offer.metadata) = (RangeAssignor.name, [0, 0] + subscription.encoded(version: 0))
-        (request.groupId, request.memberId, request.protocolType, request.protocols) = (
-            group.name, identity.id, "consumer", [offer]
-        )
-        (request.sessionTimeoutMs, request.rebalanceTimeoutMs) = (
-            group.sessionTimeoutMs, group.processingTimeoutMs
-        )
+        let subscription = ConsumerProtocolSubscription(topics: topics)
+        let offer = JoinGroupRequest.JoinGroupRequestProtocol(
+            name: RangeAssignor.name, metadata: [0, 0] + subscription.encoded(version: 0))
+        let request = JoinGroupRequest(
+            groupId: group.name, sessionTimeoutMs: group.sessionTimeoutMs,
+            rebalanceTimeoutMs: group.processingTimeoutMs, memberId: identity.id, protocolType: "consumer",
+            protocols: [offer])
         (state, due) = (.joining, .distantPast)
         send(MessageCall(request, versionMin: 4), then: finish) { [unowned self] joined, _ in
             if !joined.memberId.isEmpty { identity.id = joined.memberId }
@@ -108,11 +102,9 @@ final class ClassicMembership: GroupMembership {
         _ generation: Int32, _ assignments: [SyncGroupRequest.SyncGroupRequestAssignment],
         then finish: @escaping Finish
     ) {
-        var request = SyncGroupRequest()
-        (request.groupId, request.memberId, request.generationId) = (group.name, identity.id, generation)
-        (request.protocolType, request.protocolName, request.assignments) = (
-            "consumer", RangeAssignor.name, assignments
-        )
+        let request = SyncGroupRequest(
+            groupId: group.name, generationId: generation, memberId: identity.id, protocolType: "consumer",
+            protocolName: RangeAssignor.name, assignments: assignments)
         state = .joining
         send(MessageCall(request), then: finish) { [unowned self] synced, _ in
             guard synced.errorCode == 0 else { return outcome(of: synced.errorCode) ?? .pending }

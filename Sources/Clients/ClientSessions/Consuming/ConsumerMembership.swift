@@ -42,9 +42,7 @@ final class ConsumerMembership: GroupMembership {
             group.processingTimeoutMs, topics, now
         )
         request.topicPartitions = owned.sorted { $0.key < $1.key }.map { id, numbers in
-            var topic = ConsumerGroupHeartbeatRequest.TopicPartitions()
-            (topic.topicId, topic.partitions) = (id, numbers.sorted())
-            return topic
+            .init(topicId: id, partitions: numbers.sorted())
         }
         channel.send(MessageCall(request), to: group.key) {
             finish(.failed($0), $1)
@@ -81,8 +79,6 @@ final class ConsumerMembership: GroupMembership {
     private func reset() { (identity.epoch, assigned, owned, due) = (0, [:], [:], .distantPast) }
 
     private func request(epoch: Int32) -> ConsumerGroupHeartbeatRequest {
-        var request = ConsumerGroupHeartbeatRequest()
-        (request.groupId, request.memberId, request.memberEpoch) = (group.name, identity.id, epoch)
-        return request
+        ConsumerGroupHeartbeatRequest(groupId: group.name, memberId: identity.id, memberEpoch: epoch)
     }
 }

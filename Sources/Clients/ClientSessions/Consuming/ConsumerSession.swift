@@ -31,7 +31,7 @@ package final class ConsumerSession: ClientSession {
     )
 
     package init(cluster: Cluster.Settings, _ settings: ConsumerSettings, at now: Instant) {
-        let (partitions, reports) = (AssignedPartitions(settings), reports)
+        let (partitions, reports) = (AssignedPartitions(settings, reports), reports)
         (self.settings, self.partitions, readAt) = (settings, partitions, now)
         fetcher = PartitionFetcher(settings, partitions, reports)
         group = settings.group.map { GroupParticipant($0, topics: settings.topics, partitions, reports) }
@@ -110,17 +110,24 @@ package final class ConsumerSession: ClientSession {
         guard let group else { return finish(.failure(.invalid("a consumer without a group cannot commit"))) }
         if isClosing { return finish(.failure(.closed)) }
         let deadline = now.adding(milliseconds: cluster.settings.requestTimeoutMs)
-        group.commit(checkpoints ?? partitions.checkpoints(includesUnprocessed: true), by: deadline) {
-            [partitions] result in
-            finish(result.flatMap { checkpoints == nil && partitions.takeLoss() ? .failure(.moved) : result })
+        if let checkpoints { return group.commit(checkpoints, by: deadline, then: finish) }
+        let all = partitions.prepareCommit()
+        let omitted = partitions.omittedSeeks(from: all)
+        group.commit(all, by: deadline) { [partitions] result in
+            if case .failure(SessionError.unknownTopic) = result { partitions.dropRevoked(refused: all) }
+            guard case .success = result else { return finish(result) }
+            let omission = partitions.takeError(forSeeks: omitted)
+            guard let error = partitions.takeLoss() ? .moved : omission else { return finish(result) }
+            finish(.failure(error))
         }
     }
 
     /// All returned records, for a transaction to commit.
     package func offsetsForTransaction() throws(SessionError) -> ConsumedOffsets {
         if isClosing { throw .closed }
-        if partitions.hasDroppedUncommitted { throw .moved }
-        let checkpoints = partitions.checkpoints(includesUnprocessed: true)
+        let checkpoints = partitions.prepareCommit()
+        let omission = partitions.takeError(forSeeks: partitions.omittedSeeks(from: checkpoints))
+        if let error = partitions.hasDroppedUncommitted ? .moved : omission { throw error }
         let unfenced = group?.identity == nil ? Array(checkpoints.keys) : []
         return ConsumedOffsets(
             group: settings.group?.name ?? "", member: group?.identity ?? ("", -1),
@@ -134,9 +141,9 @@ package final class ConsumerSession: ClientSession {
         let checkpoints = offsets?.checkpoints ?? [:]
         let valid = partitions.valid(checkpoints)
         if isCommitted { partitions.didCommit(valid) } else { client.cluster.refresh() }
-        _ = partitions.takeLoss()
         let doubtful = checkpoints.keys.filter { !isCommitted || valid[$0] == nil }
         partitions.rewind(doubtful, includesUncommitted: !isCommitted)
+        _ = partitions.takeLoss()
     }
 
     // MARK: - Events

@@ -24,7 +24,9 @@ final class GroupParticipant {
     private let offsets: OffsetStore
     /// Nil if the application assigns the partitions.
     private let member: (any GroupMembership)?
-    private var phase: Phase = .running
+    private var phase: Phase = .running {
+        didSet { if phase == .closed, oldValue != .closed { partitions.didClose() } }
+    }
     private var closesBy: Instant = .distantFuture
     private var assignment: Set<TopicPartition> = []
     private var commits: [(checkpoints: Checkpoints, deadline: Instant, finish: Completion<Void>)] = []
@@ -35,6 +37,7 @@ final class GroupParticipant {
     private var nextCommit: Instant = .distantPast
     private var renewedAt: Instant?
     private var nextLookup: Instant = .distantPast
+    private var hasStaleTopicID: Bool = false
     private var isReaderStuck: Bool = false
 
     init(
@@ -146,8 +149,11 @@ final class GroupParticipant {
             }
         } else if !lookups.isEmpty {
             commitsAhead = nil
+            // Nothing is fetched before the lookup, so nothing else reveals a re-created topic.
+            if hasStaleTopicID { cluster.refresh() }
             offsets.lookUp(lookups) { [unowned self] error, now in
                 if let error { fail(error, at: now) } else { problem = nil }
+                hasStaleTopicID = error == .broker(.unknownTopicId, nil)
                 // An open transaction can delay one partition for minutes. Commits go on meanwhile.
                 if error != nil { nextLookup = notBefore.adding(milliseconds: Self.retryMs) }
             }
@@ -211,7 +217,10 @@ final class GroupParticipant {
         nextCommit = now.adding(milliseconds: Self.commitMs)
         store(group.commitsAutomatically ? partitions.checkpoints(includesUnprocessed: false) : [:]) {
             [unowned self] refusal in
-            reports.warn(refusal.map(SessionWarning.commitRefused))
+            // A deleted topic would cause a warning every second.
+            if refusal != .unknownTopic || phase != .running || partitions.hasRevoked {
+                reports.warn(refusal.map(SessionWarning.commitRefused))
+            }
             if case .partition(_, .broker(let code, _)) = refusal, !code.meansRebalance {
                 failures.append(.group(group.name, .broker(code, nil)))
             }

@@ -29,10 +29,11 @@ struct OffsetStore {
             let results = response.results(topicIDs: ids, isMember: member != nil)
             let stored = Set(results.filter { $0.error == .none }.map(\.place))
             partitions.didCommit(valid.filter { stored.contains($0.key) })
-            // The topic was deleted, or the coordinator does not know it yet.
-            let harmless: [ErrorCode] = [.none, .unknownTopicOrPartition, .unknownTopicId]
-            guard let (place, code) = results.first(where: { !harmless.contains($0.error) }) else {
-                return finish(conflict)
+            // Retries for a deleted topic would hold up the commits of the others.
+            let final: [ErrorCode] = [.none, .unknownTopicOrPartition, .unknownTopicId]
+            guard let (place, code) = results.first(where: { !final.contains($0.error) }) else {
+                let isComplete = valid.allSatisfy { stored.contains($0) || partitions.isRenewal($1, of: $0) }
+                return finish(conflict ?? (isComplete ? nil : .unknownTopic))
             }
             if code.isRetriable {
                 fail(.broker(code, nil), now)

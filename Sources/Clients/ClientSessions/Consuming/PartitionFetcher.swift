@@ -57,6 +57,9 @@ final class PartitionFetcher {
         for (place, error) in client.takeFailures() {
             failures[place] = (error, client.consumer.position(of: place)?.value ?? -1)
         }
+        for (place, offset) in client.takeUnverified() {
+            reports.warn(.positionUnverified(place, offset: offset.value))
+        }
         for (place, end) in client.takeTruncations() {
             guard let position = partitions.current(place)?.position else { continue }
             reports.warn(.truncated(place, offset: end.value))

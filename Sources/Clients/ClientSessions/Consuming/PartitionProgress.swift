@@ -24,14 +24,22 @@ final class PartitionProgress {
     private var heldSerial: Int = 0
     private var firstUncommitted: ReadPosition?
     private(set) var committed: Int64?
+    /// The first uncommitted record and the group's offset when the partition was lost, until that is reported.
+    private var loss: (position: ReadPosition, committed: Int64?)?
+    private var rebasesLossAtLookup: Bool = false
     /// Records from here on must be returned again, wherever the seek that is being looked up leads.
     private var seekLimit: ReadPosition?
     /// Of the records that were returned under earlier serials, and not committed since.
     private var endBeforeMove: Int64 = 0
     private var uncommittedSinceMove: ReadPosition?
     private var committedSerial: Int = .min
+    /// Of the application's last seek.
+    private var seekSerial: Int = .min
+    /// The group may have stored one of these offsets without confirming it.
+    private var unconfirmedCommits: ClosedRange<Int64>?
     /// A seek has come during the lookup, which then only learns the committed offset.
     private var overridesLookup: Bool = false
+    private var lowestReturned: Int64 = .max
     private var hasAdvanced: Bool = false
     private var lookupCount: Int = 0
 
@@ -47,7 +55,8 @@ final class PartitionProgress {
     }
     var isHeld: Bool { firstUnprocessed != nil }
     var hasUncommitted: Bool { firstUncommitted != nil }
-    var hasUncommittedMove: Bool { serial > max(serials.lowerBound, committedSerial) }
+    var hasLoss: Bool { loss != nil }
+    var hasUncommittedSeek: Bool { seekSerial > committedSerial }
 
     // MARK: - Reading
 
@@ -66,6 +75,12 @@ final class PartitionProgress {
         if next?.leaderEpoch == -1 { next?.leaderEpoch = leaderEpoch }
     }
 
+    /// A seek back stays in the log that was read, so it keeps the epoch that reveals a truncation. -1 otherwise.
+    func leaderEpoch(at start: ReadStart) -> Int32 {
+        guard hasAdvanced, let next, case .offset(let offset) = start else { return -1 }
+        return offset.value <= next.offset ? next.leaderEpoch : -1
+    }
+
     func didProcess() { firstUnprocessed = nil }
 
     func advance(to position: ReadPosition, returnsRecords: Bool) {
@@ -75,6 +90,7 @@ final class PartitionProgress {
                 (firstUnprocessed, heldSerial) = (next, serial)
             }
             uncommittedSinceMove = uncommittedSinceMove ?? next
+            if next.offset < lowestReturned { lowestReturned = next.offset }
             if firstUncommitted?.offset ?? .max > next.offset { firstUncommitted = next }
         }
         (next, hasAdvanced) = (position, true)
@@ -91,6 +107,7 @@ final class PartitionProgress {
             if !isSought, firstUncommitted?.offset ?? .min > offset.value { firstUncommitted = next }
         }
         self.isSought = isSought
+        if isSought { seekSerial = serial }
     }
 
     func returnUnprocessed() { goBack(to: firstUnprocessed.take()) }
@@ -98,6 +115,23 @@ final class PartitionProgress {
     func returnUncommitted() {
         goBack(to: firstUncommitted.take())
         (firstUnprocessed, uncommittedSinceMove) = (nil, nil)
+    }
+
+    func noteLoss() { loss = loss ?? firstUncommitted.map { ($0, committed) } }
+    func forgetLoss() { loss = nil }
+
+    /// A seek that starts a new assignment does not yield to the commits from before that assignment.
+    func rebaseLoss() {
+        rebasesLossAtLookup = lookup != nil
+        guard lookup == nil, let committed, let old = loss, old.committed != committed else { return }
+        loss = (ReadPosition(offset: committed), committed)
+    }
+
+    /// Goes back to the lost records. A lookup must follow, because another member may have committed them.
+    func returnLost() {
+        guard let loss = loss.take() else { return }
+        goBack(to: loss.position)
+        committed = loss.committed
     }
 
     /// A seek that may lead further back stays.
@@ -114,8 +148,14 @@ final class PartitionProgress {
 
     /// Continues an earlier assignment, unless the lookup shows that someone has committed since.
     func resume(_ former: PartitionProgress, keepsProcessed: Bool) {
+        // A handler that is still running can throw, whatever seek comes first.
+        (firstUnprocessed, heldSerial) = (former.firstUnprocessed, serial)
         if keepsProcessed { former.returnUnprocessed() } else { former.returnUncommitted() }
         (next, committed, hasAdvanced) = (former.next, former.committed, former.hasAdvanced)
+        (loss, lowestReturned) = (former.loss, former.lowestReturned)
+        unconfirmedCommits = former.unconfirmedCommits
+        overridesLookup = former.lookup != nil && former.overridesLookup
+        if former.hasUncommittedSeek { seekSerial = serial }
         if former.isSought { (start, isSought, seekLimit) = (former.start, true, former.seekLimit) }
     }
 
@@ -125,24 +165,36 @@ final class PartitionProgress {
     }
 
     func didLookUp(_ stored: ReadPosition?) {
-        if let stored, !overridesLookup, stored.offset != committed || next == nil && !isSought {
-            (next, isSought) = (stored, false)
+        if let stored {
+            let isOwn =
+                stored.offset == committed
+                || hasUncommittedSeek && unconfirmedCommits?.contains(stored.offset) == true
+            if !overridesLookup, !isOwn || next == nil && !isSought {
+                (next, isSought, seekSerial) = (stored, false, .min)
+            }
+            if !isOwn, isHeld { firstUnprocessed = stored }
         }
+        unconfirmedCommits = nil
         (committed, lookup) = (stored?.offset, nil)
+        if rebasesLossAtLookup { rebaseLoss() }
     }
 
     /// Nil if there is nothing new to commit.
     func checkpoint(includesUnprocessed: Bool, includesStart: Bool) -> Checkpoint? {
-        guard let position = includesUnprocessed ? position : processed, hasAdvanced || includesStart
+        guard lookup == nil, let position = includesUnprocessed ? position : processed,
+            hasAdvanced || includesStart
         else { return nil }
         var checkpoint = Checkpoint(position, serial: position == next ? serial : heldSerial)
         if isSought, !includesUnprocessed {
             // The seek may lead out of the log, so only the records that were processed before it count.
             guard let beforeSeek, next != nil else { return nil }
             if beforeSeek.position.offset < position.offset { checkpoint = beforeSeek }
-            if checkpoint.position.offset < committed ?? 0 { return nil }
+            // The group goes back only to records that are known to exist.
+            if checkpoint.position.offset < min(committed ?? 0, lowestReturned) { return nil }
         }
-        let isDue = checkpoint.position.offset != committed || needsRenewal
+        let isDue =
+            checkpoint.position.offset != committed || needsRenewal
+            || hasUncommittedSeek && checkpoint.serial >= seekSerial
         return isDue || hasUncommitted && (!isHeld || includesUnprocessed) ? checkpoint : nil
     }
 
@@ -151,9 +203,17 @@ final class PartitionProgress {
         (checkpoint.serial, checkpoint.position.offset) < (committedSerial, committed ?? 0)
     }
 
+    func willCommit(_ offset: Int64) {
+        let range = unconfirmedCommits ?? offset...offset
+        (unconfirmedCommits, needsRenewal) = (
+            min(range.lowerBound, offset)...max(range.upperBound, offset), true
+        )
+    }
+
     func didCommit(_ checkpoint: Checkpoint) {
         let position = checkpoint.position
-        (committed, committedSerial, needsRenewal) = (position.offset, checkpoint.serial, false)
+        unconfirmedCommits = nil
+        (committed, committedSerial, needsRenewal, loss) = (position.offset, checkpoint.serial, false, nil)
         if checkpoint.serial >= heldSerial, firstUnprocessed?.offset ?? .max < position.offset {
             (firstUnprocessed, heldSerial) = (position, checkpoint.serial)
         }

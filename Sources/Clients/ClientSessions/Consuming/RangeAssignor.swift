@@ -33,18 +33,16 @@ struct RangeAssignor {
             let (size, extra) = partitionCounts[topic, default: 0].quotientAndRemainder(
                 dividingBy: indexes.count)
             for (rank, index) in indexes.enumerated() where size > 0 || rank < extra {
-                var entry = ConsumerProtocolAssignment.TopicPartition()
                 let first = rank * size + min(rank, extra)
-                (entry.topic, entry.partitions) = (
-                    topic, (first..<first + size + (rank < extra ? 1 : 0)).map { Int32($0) }
-                )
+                let entry = ConsumerProtocolAssignment.TopicPartition(
+                    topic: topic,
+                    partitions: (first..<first + size + (rank < extra ? 1 : 0)).map { Int32($0) })
                 shares[index].assignedPartitions.append(entry)
             }
         }
         return zip(memberIDs, shares).map { id, share in
-            var entry = SyncGroupRequest.SyncGroupRequestAssignment()
-            (entry.memberId, entry.assignment) = (id, [0, 0] + share.encoded(version: 0))
-            return entry
+            SyncGroupRequest.SyncGroupRequestAssignment(
+                memberId: id, assignment: [0, 0] + share.encoded(version: 0))
         }
     }
 }

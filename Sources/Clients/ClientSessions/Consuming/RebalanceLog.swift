@@ -14,6 +14,8 @@ struct RebalanceLog {
     private var lost: Set<TopicPartition> = []
     /// It is repeated until it is finished.
     private var current: Rebalance?
+    /// Moved partitions that were sought during `current`.
+    private var lateSeeks: Set<TopicPartition> = []
     private var hasEnded: Bool = false
     private(set) var isPending: Bool = false
 
@@ -22,6 +24,20 @@ struct RebalanceLog {
 
     /// Assigned, but not yet reported. Empty during a revocation, whose handler may still commit.
     var unannounced: Set<TopicPartition> { current?.kind == .revoked ? [] : active.subtracting(announced) }
+
+    /// As far as the application knows, it has the partition.
+    func isOwned(_ place: TopicPartition) -> Bool {
+        announced.contains(place) || current?.kind == .revoked && current?.places.contains(place) == true
+    }
+
+    func isAnnouncing(_ place: TopicPartition) -> Bool {
+        current?.kind == .assigned && current?.places.contains(place) == true && announced.contains(place)
+    }
+
+    /// - Returns: whether a commit must report the seek. An event whose commit always threw would never finish.
+    mutating func noteLateSeek(in place: TopicPartition) -> Bool {
+        current == nil || lateSeeks.insert(place).inserted
+    }
 
     mutating func didAssign(_ places: Set<TopicPartition>) {
         active = hasEnded ? [] : places
@@ -53,9 +69,10 @@ struct RebalanceLog {
         return current
     }
 
-    mutating func finish() {
-        current = nil
-        update()
+    mutating func finish() -> Rebalance? {
+        defer { update() }
+        lateSeeks = []
+        return current.take()
     }
 
     private mutating func update() { isPending = current != nil || !lost.isEmpty || announced != active }

@@ -61,9 +61,7 @@ final class TransactionClient {
         (request.v3AndBelowTransactionalId, request.v3AndBelowProducerId, request.v3AndBelowProducerEpoch) =
             identity
         request.v3AndBelowTopics = places.byTopic.map { name, places in
-            var topic = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic()
-            (topic.name, topic.partitions) = (name, places.map(\.partition))
-            return topic
+            .init(name: name, partitions: places.map(\.partition))
         }
         mayBeOpen = true
         send(MessageCall(request, versionMax: 3), at: now, fail: finish) { [unowned self] _, now in
@@ -135,15 +133,12 @@ final class TransactionClient {
             offsets.group, offsets.member
         )
         request.topics = offsets.checkpoints.keys.byTopic.map { name, places in
-            var topic = TxnOffsetCommitRequest.TxnOffsetCommitRequestTopic()
-            topic.name = name
+            var topic = TxnOffsetCommitRequest.TxnOffsetCommitRequestTopic(name: name)
             topic.partitions = places.map { place in
-                var part = TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition()
                 let position = offsets.checkpoints[place]!.position
-                (part.partitionIndex, part.committedOffset, part.committedLeaderEpoch) = (
-                    place.partition, position.offset, position.leaderEpoch
-                )
-                return part
+                return TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition(
+                    partitionIndex: place.partition, committedOffset: position.offset,
+                    committedLeaderEpoch: position.leaderEpoch)
             }
             return topic
         }
@@ -153,13 +148,9 @@ final class TransactionClient {
     /// That request has no topic ids, so its offsets may have gone to a re-created topic. They have not if the group's
     /// coordinator still has the old id afterwards, and a later deletion removes them.
     private func checkTopics(of offsets: ConsumedOffsets, at now: Instant, then finish: @escaping Finish) {
-        var request = MetadataRequest()
-        request.allowAutoTopicCreation = false
-        request.topics = offsets.checkpoints.keys.byTopic.map { name, _ in
-            var topic = MetadataRequest.MetadataRequestTopic()
-            topic.name = name
-            return topic
-        }
+        let request = MetadataRequest(
+            topics: offsets.checkpoints.keys.byTopic.map { name, _ in .init(name: name) },
+            allowAutoTopicCreation: false)
         channel.send(
             MessageCall(request, versionMin: 4, versionMax: 12), to: .group(offsets.group.exact),
             retriesUntil: now.adding(milliseconds: retryMs)

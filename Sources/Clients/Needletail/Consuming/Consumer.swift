@@ -223,7 +223,8 @@ public final class Consumer: AsyncSequence, Sendable {
 
     /// Commits all records that the consumer has returned, and the positions of its seeks.
     /// That includes a record whose handler is still running, so other tasks should call ``commit(_:)``.
-    /// - Throws: `conflict` if some of their partitions have moved to another member. The others are committed.
+    /// - Throws: `conflict` if some of their partitions have moved to another member, or the coordinator does not know
+    ///   their topic. The others are committed.
     public func commit() async throws {
         try await resolveSeeks()
         try await commit(checkpoints: nil)
@@ -233,7 +234,7 @@ public final class Consumer: AsyncSequence, Sendable {
     /// moves the committed offset back.
     ///
     /// Set `commitsAutomatically` to false if records are processed after the next ones were read.
-    /// - Throws: `conflict` if the partition has moved since the record was read.
+    /// - Throws: `conflict` if the partition has moved since the record was read, or its topic is unknown.
     public func commit(_ record: ConsumerRecord) async throws {
         try require(record.checkpoint != nil, "the record does not come from a consumer")
         try await commit(checkpoints: record.checkpoint.map { [record.partition.place: $0] })
@@ -250,6 +251,7 @@ public final class Consumer: AsyncSequence, Sendable {
     }
 
     /// Replaces the partitions of a consumer that was created with `partitions`. Those that stay keep their positions.
+    /// Until the next read, ``commit()`` still includes the partition of the last read.
     public func assign(_ partitions: some Sequence<Partition>) throws {
         let places = Set(partitions.map(\.place))
         try require(

@@ -1,5 +1,6 @@
 import Admin
 import Client
+import ClientSessions
 import ClientSockets
 import Logging
 import Messages
@@ -95,59 +96,61 @@ public final class Queue: Sendable {
         async throws
     {
         try require((1...10_000).contains(concurrency), "concurrency must be from 1 to 10,000")
+        let settings: ShareClient.Settings
         do {
-            try await Needletail.run(until: shutdown, { try await self.startAtOldest() }).get()
+            settings = try await Needletail.run(until: shutdown, { try await self.startAtOldest() }).get()
         } catch is CancellationError { return }
-        try await QueueWorker(configuration, topic: topic, group: group, concurrency: concurrency).run(
+        try await QueueWorker(configuration, settings, concurrency: concurrency).run(
             handler, until: shutdown)
     }
 
     /// By default, a new share group would skip the tasks that were enqueued before its first fetch.
-    private func startAtOldest() async throws {
-        let name = "share.auto.offset.reset"
+    private func startAtOldest() async throws -> ShareClient.Settings {
         try await Admin(configuration).run(about: group) {
             [group, topic, logger = configuration.logger] connection in
-            func isSet(in configs: [DescribeConfigsResponse.DescribeConfigsResourceResult]) -> Bool {
-                // 8 is the source of a group's own values.
-                configs.contains { $0.name == name && $0.configSource == 8 }
-            }
-            func isSet(at route: AdminRoute) throws -> Bool {
-                isSet(in: try connection.configs(AdminRequests.groupResource, group, from: route))
-            }
-            // Another worker may just have set it. A broker that is down must not stop the workers of an old queue.
-            func checkRespondingBrokers() throws {
-                let call = MessageCall(AdminRequests.describeConfigs(AdminRequests.groupResource, [group]))
-                let results = try connection.exchange(
-                    connection.runningBrokers.map { (call, .broker($0)) }, withinMs: 2000)
-                for case .success(let response) in results
-                where !isSet(in: response.results.flatMap(\.configs)) {
-                    throw ClientError.timedOut
-                }
-            }
+            var settings = ShareClient.Settings(group: group, memberID: randomID(), topics: [topic])
+            var lacksSetting = false
+            settings.awaitsStartSetting = true
             do {
-                if try isSet(at: .controller) { return try connection.retrying(checkRespondingBrokers) }
-                try connection.alter(AdminRequests.alterGroupConfigs(group, set: [(name, "earliest")]))
-                try connection.retrying {
-                    guard try connection.runningBrokers.allSatisfy({ try isSet(at: .broker($0)) }) else {
-                        throw ClientError.timedOut
-                    }
-                }
+                let configs = try connection.configs(AdminRequests.groupResource, group, from: .controller)
+                if QueueStartCheck.isSet(in: configs) { return settings }
+                lacksSetting = true
+                try connection.alter(
+                    AdminRequests.alterGroupConfigs(group, set: [(QueueStartCheck.setting, "earliest")]))
                 logger.notice(
                     "Set a new queue to start at its oldest task. Without a dead-letter topic, tasks that keep failing are dropped; 'needletail queue create' adds one.",
                     metadata: ["topic": "\(topic)"])
             } catch let error
                 where NeedletailError(error).code == Int(ErrorCode.groupAuthorizationFailed.rawValue)
             {
+                settings.awaitsStartSetting = false
                 let results = try GroupOperations(connection).partitions(ofShareGroups: [group])
-                let known = (try? results[group.exact]?.get()) ?? []
-                guard known.contains(where: { $0.place.topic == topic && $0.startOffset != nil }) else {
+                let known = ((try? results[group.exact]?.get()) ?? []).filter { $0.place.topic == topic }
+                guard known.contains(where: { $0.startOffset != nil }) else {
                     throw NeedletailError(
                         error,
                         about:
                             "cannot make the group start at the oldest task; run 'needletail queue create' first"
                     )
                 }
+                let count = try connection.refresh(topics: [topic]).topics[topic]?.partitions.count ?? 0
+                let risk = try QueueStartRisk(known, partitionCount: count, lacksSetting: lacksSetting) {
+                    try OffsetOperations(connection).nonEmpty($0)
+                }
+                if case .certain(let place) = risk {
+                    throw NeedletailError(
+                        error,
+                        about:
+                            "the group would skip the tasks in \(place), where it has no start offset; set its share.auto.offset.reset to earliest"
+                    )
+                }
+                if risk == .possible {
+                    logger.warning(
+                        "A partition without a start offset may skip its first tasks, unless the group's share.auto.offset.reset is earliest.",
+                        metadata: ["topic": "\(topic)"])
+                }
             }
+            return settings
         }
     }
 }

@@ -22,17 +22,14 @@ final class QueueWorker: Sendable {
     private let running: Running = Running()
     private let reporter: SessionReporter
 
-    init(_ configuration: ClientConfiguration, topic: String, group: String, concurrency: Int) throws {
+    init(_ configuration: ClientConfiguration, _ settings: ShareClient.Settings, concurrency: Int) throws {
         let access = try ClusterAccess(configuration)
-        let session = WorkerSession(
-            cluster: access.settings,
-            ShareClient.Settings(group: group, memberID: randomID(), topics: [topic])
-        ) {
+        let session = WorkerSession(cluster: access.settings, settings) {
             ConsumerRecord($0, in: $1, of: Partition($2.place))
         }
         let (jobs, starter) = AsyncStream<Job>.makeStream()
         (session.capacity, self.jobs, reporter) = (
-            concurrency, jobs, SessionReporter(configuration, labels: ["topic": topic])
+            concurrency, jobs, SessionReporter(configuration, labels: ["topic": settings.topics[0]])
         )
         thread = try SessionThread("nt-worker", session, tls: access.tls, reporter: reporter) {
             $0.close(by: now().adding(milliseconds: Self.closeMs))

@@ -47,6 +47,10 @@ struct SessionReporter: Sendable {
             warn(
                 "The next offset is not in the log; continuing at its oldest record, which skips or repeats records.",
                 ["partition": place, "offset": offset])
+        case .positionUnverified(let place, let offset):
+            warn(
+                "The log lacks the position's leader epoch; continuing at its offset. After unclean elections or a restore, earlier records may be unread; seek back to read them.",
+                ["partition": place, "offset": offset])
         case .membershipExpired:
             warn(
                 "The coordinator has not responded for sessionTimeout; giving up the partitions until it does."
@@ -59,6 +63,10 @@ struct SessionReporter: Sendable {
             warn(
                 "The application did not read within processingTimeout; leaving the group until the next read."
             )
+        case .seekNotCommitted(let place):
+            warn(
+                "The partition was given up before its seek was committed; another consumer continues at the group's offset. Call commit() after a seek.",
+                ["partition": place])
         case .commitRefused(let error):
             warn("The commit was refused; records may be read again.", ["reason": NeedletailError(error)])
         case .lastCommitFailed(let error):

@@ -8,7 +8,7 @@ package final class RemoteImage: Equatable, Sendable {
     package let sources: [RemoteSource]
 
     init(
-        logs: TreeDictionary<TopicIDPartition, RemoteLogState> = [:],
+        logs: TreeDictionary<TopicIDPartition, RemoteLogState> = .init(),
         schedule: RestoreSchedule = RestoreSchedule(), sources: [RemoteSource] = []
     ) {
         (self.logs, self.schedule, self.sources) = (logs, schedule, sources)

@@ -8,9 +8,9 @@ package import Vocabulary
 package struct ACLIndex: Equatable, Sendable {
     private struct TypeIndex: Sendable {
         var anyResource: PatternACLs = PatternACLs()
-        var literal: TreeDictionary<ExactText, PatternACLs> = [:]
+        var literal: TreeDictionary<ExactText, PatternACLs> = .init()
         var prefixed: PrefixTree = PrefixTree()
-        var byPrincipal: TreeDictionary<ExactText, TreeSet<ACLBinding>> = [:]
+        var byPrincipal: TreeDictionary<ExactText, TreeSet<ACLBinding>> = .init()
     }
 
     /// In the order of `ACLResourceType.allCases`.

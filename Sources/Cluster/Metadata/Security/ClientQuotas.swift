@@ -1,4 +1,5 @@
 import HashTreeCollections
+import TreeUpdates
 package import Vocabulary
 
 /// The clients that a quota applies to (KIP-546): a user, a client id, both, or an address.
@@ -114,7 +115,7 @@ package struct ClientQuotas: Equatable, Sendable {
     }
 
     /// The keys have canonical addresses. An entry keeps the spelling that it was created with.
-    private var entries: TreeDictionary<QuotaEntity, Entry> = [:]
+    private var entries: TreeDictionary<QuotaEntity, Entry> = .init()
     /// A hash of the contents, like `ACLIndex.generation`. Compare it for equality only.
     package private(set) var generation: UInt64 = 0
 
@@ -143,7 +144,7 @@ package struct ClientQuotas: Equatable, Sendable {
         var entry = old ?? Entry(entity: entity, values: QuotaValues())
         entry.values[key] = value
         let new = entry.values.isEmpty ? nil : entry
-        entries[Self.key(entity)] = new
+        entries.store(new, for: Self.key(entity))
         generation ^= UInt64(truncatingIfNeeded: (old?.hashValue ?? 0) ^ (new?.hashValue ?? 0))
     }
 

@@ -1,4 +1,5 @@
 import HashTreeCollections
+import TreeUpdates
 package import Vocabulary
 
 /// What a server keeps of a SCRAM password (RFC 5802, section 3).
@@ -70,9 +71,9 @@ package struct DelegationToken: Hashable, Sendable {
 /// The SCRAM credentials and delegation tokens of the cluster. A persistent value.
 package struct Credentials: Hashable, Sendable {
     /// Each list is sorted by mechanism.
-    private var users: TreeDictionary<ExactText, [ScramUserCredential]> = [:]
-    private var tokensByID: TreeDictionary<ExactText, DelegationToken> = [:]
-    private var tokenCounts: TreeDictionary<ExactText, Int> = [:]
+    private var users: TreeDictionary<ExactText, [ScramUserCredential]> = .init()
+    private var tokensByID: TreeDictionary<ExactText, DelegationToken> = .init()
+    private var tokenCounts: TreeDictionary<ExactText, Int> = .init()
     /// The cluster has had a SCRAM user, so the users of `format --add-scram` no longer count.
     package private(set) var isBootstrapOver: Bool = false
     /// A hash of the token ids, like `ACLIndex.generation`. Compare it for equality only.
@@ -106,7 +107,7 @@ package struct Credentials: Hashable, Sendable {
             endBootstrap()
             list.append(ScramUserCredential(user: user, mechanism: mechanism, credential: credential))
         }
-        users[user.exact] = list.isEmpty ? nil : list.sorted { $0.mechanism < $1.mechanism }
+        users.store(list.isEmpty ? nil : list.sorted { $0.mechanism < $1.mechanism }, for: user.exact)
     }
 
     mutating func endBootstrap() { isBootstrapOver = true }
@@ -114,12 +115,12 @@ package struct Credentials: Hashable, Sendable {
     mutating func setToken(id: String, to token: DelegationToken?) {
         if let old = tokensByID[id.exact] { count(old, -1) }
         if let token { count(token, 1) }
-        tokensByID[id.exact] = token
+        tokensByID.store(token, for: id.exact)
     }
 
     private mutating func count(_ token: DelegationToken, _ change: Int) {
         let count = tokenCount(requestedBy: token.requester) + change
-        tokenCounts[token.requester.exact] = count == 0 ? nil : count
+        tokenCounts.store(count == 0 ? nil : count, for: token.requester.exact)
         tokenGeneration ^= token.id.exact.hashValue
     }
 }

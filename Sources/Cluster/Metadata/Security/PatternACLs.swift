@@ -4,7 +4,7 @@ import Vocabulary
 /// The ACLs of one resource pattern, indexed by principal and then by host.
 struct PatternACLs: Sendable {
     private var anyPrincipal: PrincipalACLs = PrincipalACLs()
-    private var byPrincipal: TreeDictionary<ExactText, PrincipalACLs> = [:]
+    private var byPrincipal: TreeDictionary<ExactText, PrincipalACLs> = .init()
 
     var isEmpty: Bool { anyPrincipal.isEmpty && byPrincipal.isEmpty }
 
@@ -30,7 +30,7 @@ struct PatternACLs: Sendable {
 /// spelling of the host, and sorted, so that the ACL that explains a decision is the same on every broker.
 private struct PrincipalACLs: Sendable {
     private var anyHost: [ACLBinding] = []
-    private var byHost: TreeDictionary<HostKey, [ACLBinding]> = [:]
+    private var byHost: TreeDictionary<HostKey, [ACLBinding]> = .init()
 
     var isEmpty: Bool { anyHost.isEmpty && byHost.isEmpty }
 

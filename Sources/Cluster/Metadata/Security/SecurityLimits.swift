@@ -1,7 +1,7 @@
 package import Vocabulary
 
 /// Every broker keeps all ACLs, quotas and credentials in memory, and the controller decides on the thread that also
-/// sends heartbeats. These limits bound both. docs/storage-formats.md lists them.
+/// sends heartbeats. These limits bound both. docs/reference/limits.md lists them.
 package enum SecurityLimits {
     package static let acls: Int = 100_000
     package static let quotaEntities: Int = 100_000

@@ -24,7 +24,7 @@ final class PeriodicTasks: ControllerPart {
     var nextWake: Instant { min(nextZnodeSweep, nextBalance) }
 
     func activate() {
-        nextZnodeSweep = now.adding(milliseconds: config.zookeeper.containerCheckMs)
+        nextZnodeSweep = now.adding(milliseconds: state.coordinationSettings.containerCheckMs)
         if config.quorum.leaderBalanceMs > 0 {
             nextBalance = now.adding(milliseconds: config.quorum.leaderBalanceMs)
         }
@@ -41,7 +41,7 @@ final class PeriodicTasks: ControllerPart {
     /// Empty containers, and znodes whose TTL has passed.
     private func removeExpiredZnodes() {
         guard nextZnodeSweep <= now else { return }
-        nextZnodeSweep = now.adding(milliseconds: config.zookeeper.containerCheckMs)
+        nextZnodeSweep = now.adding(milliseconds: state.coordinationSettings.containerCheckMs)
         for path in state.coordination.nodesDue(at: turn.now.expiryTime, limit: 1000) {
             proposer.beginCommand()
             proposer.proposeIfAccepted(.deleteContainer(path: path))

@@ -18,7 +18,7 @@ final class SessionExpiry: ControllerPart {
     let proposer: Proposer
     private var tracker: SessionTracker = SessionTracker()
     private var closing: Queue<Closing> = Queue()
-    /// Expired sessions that are losing their znodes in batches. The log shows them as moved to no broker.
+    /// Sessions that are losing their znodes in batches. The log shows them as moved to no broker.
     private var detached: Set<Int64> = []
     /// More sessions are closed once the log is applied up to here.
     private var closedTo: Offset = 0
@@ -46,7 +46,7 @@ final class SessionExpiry: ControllerPart {
 
     /// A leader whose process or machine was paused received no heartbeats, which must not expire any session.
     func extendAfterStall() {
-        let stallMs = max(200, min(2000, config.zookeeper.sessionTimeoutMinMs / 4))
+        let stallMs = max(200, min(2000, state.coordinationSettings.sessionTimeoutMinMs / 4))
         if lastTurn.adding(milliseconds: stallMs) < now { tracker.restart(at: now) }
         lastTurn = now
     }
@@ -99,7 +99,7 @@ final class SessionExpiry: ControllerPart {
         let owner = state.metadata.image.nodesByID.first {
             !$0.isFenced && state.session(of: $0.id) == session.id
         }
-        let decision = proposer.decide(.closeSession(id: session.id, broker: session.broker))
+        let decision = proposer.decide(.closeSession(id: session.id, broker: requiredBroker(of: session)))
         guard case .commit = decision else { return carryOut(decision, for: session.requester) }
         forget(session.id)
         detached.remove(session.id)
@@ -117,19 +117,24 @@ final class SessionExpiry: ControllerPart {
             guard let session = closing.popFirst() else { break }
             if session.broker == nil, tracker.contains(session.id) { continue }  // The client reconnected.
             let known = state.coordination.sessions[session.id]
-            let mayClose = session.broker == nil || session.broker == known?.broker
+            let mayClose = requiredBroker(of: session) == nil || session.broker == known?.broker
             let count = state.coordination.tree.ephemeralCount(of: session.id)
             proposer.beginCommand()
             if known == nil || !mayClose || count <= Self.removalsMax {
                 closeNow(session)
                 removals += count + 8
             } else {
-                if session.broker == nil, let known { detach(known) }
+                if let known { detach(known) }
                 removals += removeEphemerals(of: session.id)
                 closing.append(session)
             }
         }
         if removals > 0 { closedTo = proposer.nextOffset }
+    }
+
+    /// Only the session's broker may begin to close it. From then on, it has none.
+    private func requiredBroker(of session: Closing) -> BrokerID? {
+        detached.contains(session.id) ? nil : session.broker
     }
 
     /// No controller may resume a session that has lost some of its znodes.
@@ -144,7 +149,7 @@ final class SessionExpiry: ControllerPart {
         let paths = state.coordination.tree.someEphemeralPaths(of: session, limit: Self.removalsMax).prefix {
             path in
             defer { bytes += path.utf8.count + 16 }
-            return bytes < config.zookeeper.frameBytesMax / 2
+            return bytes < state.coordinationSettings.frameBytesMax / 2
         }
         // If one of them is already being deleted, a later turn finds the rest.
         proposer.proposeIfAccepted(

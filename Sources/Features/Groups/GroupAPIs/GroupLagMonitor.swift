@@ -66,8 +66,26 @@ final class GroupLagMonitor {
             times.merge(found) { $1 }
             isMeasuring = false
             if isRoundObsolete { return }
-            published.publish(positions.compactMap(lag), of: loop.id)
+            let lags = positions.compactMap(lag)
+            published.publish(lags, of: loop.id)
+            recordHistory(lags, of: positions)
         }
+    }
+
+    /// Leaves out a group whose sum would lack partitions.
+    private func recordHistory(_ lags: [GroupLag], of positions: [GroupPosition]) {
+        var backlogs: [ExactText: BacklogHistory.Backlog] = [:]
+        for lag in lags {
+            backlogs[lag.group.exact, default: .init()].add(
+                waiting: lag.records, oldest: lag.nextRecord?.milliseconds, now: loop.turn.now.timestamp)
+        }
+        for position in positions where bounds[position.partition] == nil {
+            backlogs[position.group.exact] = nil
+        }
+        if positions.count >= MetricsPage.seriesMax, let last = positions.last {
+            backlogs[last.group.exact] = nil
+        }
+        loop.broker.metrics.backlogs.record(backlogs, at: loop.now)
     }
 
     /// Nil if the group has read everything. Retention may have deleted the record at its committed offset.

@@ -167,17 +167,16 @@ package final class LagReader {
     private func fetch(
         _ records: [Record], from leader: BrokerID, into gathering: Gathering<Record, Timestamp>
     ) {
-        var request = FetchRequest()
-        (request.maxWaitMs, request.minBytes, request.maxBytes) = (0, 0, 1 << 20)
+        var request = FetchRequest(maxWaitMs: 0, minBytes: 0, maxBytes: 1 << 20)
         var asked: [TopicPartition: Record] = [:]
         for record in records {
             if request.topics.last?.topic != record.partition.topic {
                 request.topics.append(FetchRequest.FetchTopic())
                 request.topics[request.topics.count - 1].topic = record.partition.topic
             }
-            var wanted = FetchRequest.FetchPartition()
-            (wanted.partition, wanted.fetchOffset) = (record.partition.partition, record.offset.value)
-            wanted.partitionMaxBytes = 16 << 10
+            let wanted = FetchRequest.FetchPartition(
+                partition: record.partition.partition, fetchOffset: record.offset.value,
+                partitionMaxBytes: 16 << 10)
             request.topics[request.topics.count - 1].partitions.append(wanted)
             asked[record.partition] = record
         }

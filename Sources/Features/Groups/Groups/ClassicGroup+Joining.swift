@@ -219,19 +219,12 @@ extension ClassicGroup {
     }
 
     private func joined(_ member: ClassicMember, version: Int16) -> JoinGroupResponse {
-        var answer = JoinGroupResponse()
-        answer.generationId = generation
-        answer.protocolType = protocolType
-        answer.protocolName = protocolName
-        answer.leader = leader ?? ""
-        answer.memberId = member.id
+        var answer = JoinGroupResponse(
+            generationId: generation, protocolType: protocolType, protocolName: protocolName,
+            leader: leader ?? "", memberId: member.id)
         guard leader?.exact == member.id.exact, let name = protocolName else { return answer }
         answer.members = membersInOrder().map { other in
-            var one = JoinGroupResponse.JoinGroupResponseMember()
-            one.memberId = other.id
-            one.groupInstanceId = other.instanceID
-            one.metadata = other.metadata(for: name)
-            return one
+            .init(memberId: other.id, groupInstanceId: other.instanceID, metadata: other.metadata(for: name))
         }
         return answer
     }
@@ -244,16 +237,12 @@ extension JoinGroupRequest {
 
 extension JoinGroupResponse {
     init(refusing code: ErrorCode, _ memberID: String, _ version: Int16) {
-        self.init()
-        errorCode = code.rawValue
-        memberId = memberID
-        protocolName = version >= 7 ? nil : ""
+        self.init(errorCode: code.rawValue, protocolName: version >= 7 ? nil : "", memberId: memberID)
     }
 }
 
 extension SyncGroupResponse {
     init(refusing code: ErrorCode) {
-        self.init()
-        errorCode = code.rawValue
+        self.init(errorCode: code.rawValue)
     }
 }

@@ -63,11 +63,7 @@ extension ClassicGroup {
     }
 
     private func assigned(_ member: ClassicMember) -> SyncGroupResponse {
-        var answer = SyncGroupResponse()
-        answer.protocolType = protocolType
-        answer.protocolName = protocolName
-        answer.assignment = member.assignment
-        return answer
+        .init(protocolType: protocolType, protocolName: protocolName, assignment: member.assignment)
     }
 
     func refuseSyncs(_ code: ErrorCode) {

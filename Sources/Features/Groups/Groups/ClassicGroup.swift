@@ -160,21 +160,15 @@ final class ClassicGroup {
 
     /// - Parameter version: of DescribeGroups.
     func described() -> DescribeGroupsResponse.DescribedGroup {
-        var found = DescribeGroupsResponse.DescribedGroup()
-        found.groupId = id
-        found.groupState = state.rawValue
-        found.protocolType = protocolType ?? ""
+        var found = DescribeGroupsResponse.DescribedGroup(
+            groupId: id, groupState: state.rawValue, protocolType: protocolType ?? "")
         let name = state == .stable ? protocolName : nil
         found.protocolData = name ?? ""
         found.members = membersInOrder().map { member in
-            var one = DescribeGroupsResponse.DescribedGroupMember()
-            one.memberId = member.id
-            one.groupInstanceId = member.instanceID
-            one.clientId = member.clientID
-            one.clientHost = member.host
-            one.memberMetadata = name.map { member.metadata(for: $0) } ?? []
-            one.memberAssignment = member.assignment
-            return one
+            .init(
+                memberId: member.id, groupInstanceId: member.instanceID, clientId: member.clientID,
+                clientHost: member.host, memberMetadata: name.map { member.metadata(for: $0) } ?? [],
+                memberAssignment: member.assignment)
         }
         return found
     }
@@ -183,23 +177,16 @@ final class ClassicGroup {
 
     /// As it stands, for whoever coordinates it next.
     func save() {
-        var value = GroupMetadataValue()
-        value.protocolType = protocolType ?? ""
-        value.generation = generation
-        value.protocol = protocolName
-        value.leader = leader
-        value.currentStateTimestamp = desk.now.timestamp.milliseconds
+        var value = GroupMetadataValue(
+            protocolType: protocolType ?? "", generation: generation, protocol: protocolName, leader: leader,
+            currentStateTimestamp: desk.now.timestamp.milliseconds)
         value.members = membersInOrder().map { member in
-            var one = GroupMetadataValue.MemberMetadata()
-            one.memberId = member.id
-            one.groupInstanceId = member.instanceID
-            one.clientId = member.clientID
-            one.clientHost = member.host
-            one.rebalanceTimeout = member.rebalanceTimeoutMs
-            one.sessionTimeout = member.sessionTimeoutMs
-            one.subscription = protocolName.map { member.metadata(for: $0) } ?? []
-            one.assignment = member.assignment
-            return one
+            .init(
+                memberId: member.id, groupInstanceId: member.instanceID, clientId: member.clientID,
+                clientHost: member.host, rebalanceTimeout: member.rebalanceTimeoutMs,
+                sessionTimeout: member.sessionTimeoutMs,
+                subscription: protocolName.map { member.metadata(for: $0) } ?? [],
+                assignment: member.assignment)
         }
         desk.records.append(CoordinatorRecord(GroupMetadataKey.recordType, key, value, version: 3))
     }
@@ -207,9 +194,7 @@ final class ClassicGroup {
     func forget() { desk.records.append(CoordinatorRecord(GroupMetadataKey.recordType, key, nil)) }
 
     private var key: GroupMetadataKey {
-        var key = GroupMetadataKey()
-        key.group = id
-        return key
+        GroupMetadataKey(group: id)
     }
 
     /// As an earlier coordinator left it. Its members have a whole session to be heard of.
@@ -222,9 +207,8 @@ final class ClassicGroup {
         if value.currentStateTimestamp >= 0 { emptySince = Timestamp(milliseconds: value.currentStateTimestamp) }
         // What is written there was decided once: nothing of it stops the process that reads it.
         for stored in value.members where members[stored.memberId] == nil {
-            var wish = JoinGroupRequest.JoinGroupRequestProtocol()
-            wish.name = value.protocol ?? ""
-            wish.metadata = stored.subscription
+            let wish = JoinGroupRequest.JoinGroupRequestProtocol(
+                name: value.protocol ?? "", metadata: stored.subscription)
             lastOrder += 1
             add(
                 ClassicMember(

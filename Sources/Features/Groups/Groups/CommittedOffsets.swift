@@ -33,11 +33,9 @@ package struct CommittedOffset: Sendable, Equatable {
 
     /// Version 1 alone can say when it expires, and 4 of which topic it is.
     func record(_ group: String, _ topic: String, _ partition: Int32) -> CoordinatorRecord {
-        var value = OffsetCommitValue()
-        value.offset = offset
-        value.leaderEpoch = leaderEpoch
-        value.metadata = metadata
-        value.commitTimestamp = committedAt.milliseconds
+        var value = OffsetCommitValue(
+            offset: offset, leaderEpoch: leaderEpoch, metadata: metadata,
+            commitTimestamp: committedAt.milliseconds)
         if let expiresAt {
             (value.expireTimestamp, value.leaderEpoch) = (expiresAt.milliseconds, -1)
             return CoordinatorRecord(OffsetCommitKey.recordType, Self.key(group, topic, partition), value, version: 1)
@@ -51,9 +49,7 @@ package struct CommittedOffset: Sendable, Equatable {
     }
 
     private static func key(_ group: String, _ topic: String, _ partition: Int32) -> OffsetCommitKey {
-        var key = OffsetCommitKey()
-        (key.group, key.topic, key.partition) = (group, topic, partition)
-        return key
+        OffsetCommitKey(group: group, topic: topic, partition: partition)
     }
 }
 

@@ -40,10 +40,9 @@ extension ConsumerGroup {
         // Now it is to ask for its assignment.
         setRebalanceTimer(of: after, inMs: after.rebalanceTimeoutMs)
 
-        var answer = JoinGroupResponse()
-        (answer.memberId, answer.generationId) = (after.id, after.epoch)
-        (answer.protocolType, answer.protocolName) = (Self.classicProtocolType, wish.name)
-        return answer
+        return JoinGroupResponse(
+            generationId: after.epoch, protocolType: Self.classicProtocolType, protocolName: wish.name,
+            memberId: after.id)
     }
 
     private func classicMember(_ memberID: String, instance: String?, generation: Int32) throws(GroupRefusal) -> ConsumerMember {
@@ -64,10 +63,9 @@ extension ConsumerGroup {
         }
         setRebalanceTimer(of: member, inMs: nil)
         restartSession(of: member)
-        var answer = SyncGroupResponse()
-        (answer.protocolType, answer.protocolName) = (Self.classicProtocolType, wish.name)
-        answer.assignment = ConsumerSubscription.assignment(member.assigned.set, in: image, like: wish.metadata)
-        return answer
+        return SyncGroupResponse(
+            protocolType: Self.classicProtocolType, protocolName: wish.name,
+            assignment: ConsumerSubscription.assignment(member.assigned.set, in: image, like: wish.metadata))
     }
 
     /// It is asked to join again when there is something to let go of, or something new for it.

@@ -28,8 +28,7 @@ extension ConsumerGroup {
         let after = admit(member, owned: isJoining ? PartitionSet() : owned, image)
         restartSession(of: after)
 
-        var response = ConsumerGroupHeartbeatResponse()
-        (response.memberId, response.memberEpoch) = (after.id, after.epoch)
+        var response = ConsumerGroupHeartbeatResponse(memberId: after.id, memberEpoch: after.epoch)
         response.heartbeatIntervalMs = desk.heartbeatIntervalMs(
             of: id, isSettled: after.state == .stable && after.epoch == epoch)
         let isFull =

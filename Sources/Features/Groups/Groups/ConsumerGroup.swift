@@ -87,14 +87,12 @@ final class ConsumerGroup: AssignedGroup {
     }
 
     func epochRecord(_ epoch: Int32) -> ConsumerRecord {
-        var value = ConsumerGroupMetadataValue()
-        (value.epoch, value.metadataHash) = (epoch, topicsHash)
-        return .epoch(value)
+        return .epoch(ConsumerGroupMetadataValue(epoch: epoch, metadataHash: topicsHash))
     }
 
     private func targetEpochRecord(_ epoch: Int32) -> ConsumerRecord {
-        var value = ConsumerGroupTargetAssignmentMetadataValue()
-        (value.assignmentEpoch, value.assignmentTimestamp) = (epoch, desk.now.timestamp.milliseconds)
+        let value = ConsumerGroupTargetAssignmentMetadataValue(
+            assignmentEpoch: epoch, assignmentTimestamp: desk.now.timestamp.milliseconds)
         return .targetEpoch(value)
     }
 

@@ -4,19 +4,14 @@ import Vocabulary
 /// What is kept of a member, in Kafka's own records.
 extension ConsumerMember {
     var metadataRecord: ConsumerRecord {
-        var value = ConsumerGroupMemberMetadataValue()
-        (value.instanceId, value.rackId, value.clientId, value.clientHost) = (instanceID, rackID, clientID, host)
-        (value.subscribedTopicNames, value.subscribedTopicRegex) = (topics.map(\.text), pattern?.text)
-        (value.rebalanceTimeoutMs, value.serverAssignor) = (rebalanceTimeoutMs, assignor)
+        var value = ConsumerGroupMemberMetadataValue(
+            instanceId: instanceID, rackId: rackID, clientId: clientID, clientHost: host,
+            subscribedTopicNames: topics.map(\.text), subscribedTopicRegex: pattern?.text,
+            rebalanceTimeoutMs: rebalanceTimeoutMs, serverAssignor: assignor)
         value.classicMemberMetadata = classic.map { classic in
-            var form = ConsumerGroupMemberMetadataValue.ClassicMemberMetadata()
-            form.sessionTimeoutMs = classic.sessionTimeoutMs
-            form.supportedProtocols = classic.protocols.map { wish in
-                var one = ConsumerGroupMemberMetadataValue.ClassicProtocol()
-                (one.name, one.metadata) = (wish.name, wish.metadata)
-                return one
-            }
-            return form
+            .init(
+                sessionTimeoutMs: classic.sessionTimeoutMs,
+                supportedProtocols: classic.protocols.map { .init(name: $0.name, metadata: $0.metadata) })
         }
         return .metadata(member: id, value)
     }
@@ -29,17 +24,15 @@ extension ConsumerMember {
             Classic(
                 sessionTimeoutMs: form.sessionTimeoutMs,
                 protocols: form.supportedProtocols.map { wish in
-                    var one = JoinGroupRequest.JoinGroupRequestProtocol()
-                    (one.name, one.metadata) = (wish.name, wish.metadata)
-                    return one
+                    JoinGroupRequest.JoinGroupRequestProtocol(name: wish.name, metadata: wish.metadata)
                 })
         }
     }
 
     var assignmentRecord: ConsumerRecord {
-        var value = ConsumerGroupCurrentMemberAssignmentValue()
-        (value.memberEpoch, value.previousMemberEpoch, value.state) = (epoch, previousEpoch, state.rawValue)
-        (value.assignedPartitions, value.partitionsPendingRevocation) = (Self.stored(assigned), Self.stored(revoking))
+        let value = ConsumerGroupCurrentMemberAssignmentValue(
+            memberEpoch: epoch, previousMemberEpoch: previousEpoch, state: state.rawValue,
+            assignedPartitions: Self.stored(assigned), partitionsPendingRevocation: Self.stored(revoking))
         return .current(member: id, value)
     }
 
@@ -51,10 +44,9 @@ extension ConsumerMember {
 
     private static func stored(_ held: HeldPartitions) -> [ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions] {
         held.epochs.sorted { $0.key < $1.key }.map { topic, partitions in
-            var one = ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions()
             let sorted = partitions.sorted { $0.key < $1.key }
-            (one.topicId, one.partitions, one.assignmentEpochs) = (topic, sorted.map(\.key), sorted.map(\.value))
-            return one
+            return ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions(
+                topicId: topic, partitions: sorted.map(\.key), assignmentEpochs: sorted.map(\.value))
         }
     }
 

@@ -44,9 +44,7 @@ struct ConsumerSubscription {
         var value = ConsumerProtocolAssignment()
         value.assignedPartitions = partitions.sorted.compactMap { id, partitions in
             guard let topic = image.topic(id) else { return nil }
-            var one = ConsumerProtocolAssignment.TopicPartition()
-            (one.topic, one.partitions) = (topic.name, partitions)
-            return one
+            return ConsumerProtocolAssignment.TopicPartition(topic: topic.name, partitions: partitions)
         }
         return [0, UInt8(version)] + value.encoded(version: version)
     }

@@ -51,10 +51,9 @@ extension Group {
     var storesOffsets: Bool { Self.type != .share }
 
     var listed: ListGroupsResponse.ListedGroup {
-        var listed = ListGroupsResponse.ListedGroup()
-        (listed.groupId, listed.groupState) = (id, stateName)
-        (listed.protocolType, listed.groupType) = (protocolType ?? "", Self.type.rawValue)
-        return listed
+        ListGroupsResponse.ListedGroup(
+            groupId: id, protocolType: protocolType ?? "", groupState: stateName,
+            groupType: Self.type.rawValue)
     }
 }
 

@@ -21,18 +21,15 @@ extension GroupShard {
             guard request.memberEpoch >= 0 else {
                 try existing(request.groupId).leave(request)
                 downgradeIfClassic(request.groupId)
-                var answer = ConsumerGroupHeartbeatResponse()
-                (answer.memberId, answer.memberEpoch) = (request.memberId, request.memberEpoch)
-                return answer
+                return ConsumerGroupHeartbeatResponse(
+                    memberId: request.memberId, memberEpoch: request.memberEpoch)
             }
             // Older clients let the broker choose.
             if request.memberId.isEmpty { request.memberId = "\(desk.newMemberID(""))".replacing("-", with: "", maxReplacements: 1) }
             let group = request.memberEpoch == 0 ? try joined(request) : try existing(request.groupId)
             return try group.heartbeat(request, caller, viewer, image)
         } catch {
-            var answer = ConsumerGroupHeartbeatResponse()
-            (answer.errorCode, answer.errorMessage) = (error.code.rawValue, error.message)
-            return answer
+            return ConsumerGroupHeartbeatResponse(errorCode: error.code.rawValue, errorMessage: error.message)
         }
     }
 
@@ -176,8 +173,7 @@ extension GroupShard {
     // MARK: - Describing
 
     package func describeConsumers(_ id: String) -> ConsumerGroupDescribeResponse.DescribedGroup {
-        var found = ConsumerGroupDescribeResponse.DescribedGroup()
-        found.groupId = id
+        var found = ConsumerGroupDescribeResponse.DescribedGroup(groupId: id)
         do throws(GroupRefusal) {
             let group = try existing(id)
             (found.groupState, found.groupEpoch, found.assignmentEpoch) = (group.stateName, group.epoch, group.targetEpoch)
@@ -205,9 +201,8 @@ extension GroupShard {
         var assignment = ConsumerGroupDescribeResponse.Assignment()
         assignment.topicPartitions = partitions.sorted.compactMap { id, partitions in
             guard let topic = image.topic(id) else { return nil }
-            var one = ConsumerGroupDescribeResponse.TopicPartitions()
-            (one.topicId, one.topicName, one.partitions) = (id, topic.name, partitions)
-            return one
+            return ConsumerGroupDescribeResponse.TopicPartitions(
+                topicId: id, topicName: topic.name, partitions: partitions)
         }
         return assignment
     }

@@ -6,9 +6,7 @@ import Vocabulary
 extension GroupShard {
     package func describe(_ id: String, version: Int16) -> DescribeGroupsResponse.DescribedGroup {
         if let group = classicGroup(id) { return group.described() }
-        var none = DescribeGroupsResponse.DescribedGroup()
-        none.groupId = id
-        none.groupState = "Dead"
+        var none = DescribeGroupsResponse.DescribedGroup(groupId: id, groupState: "Dead")
         let isOther = table[id] != nil
         if version >= 6 {
             none.errorCode = ErrorCode.groupIdNotFound.rawValue

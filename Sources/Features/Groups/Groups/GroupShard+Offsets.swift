@@ -12,12 +12,12 @@ extension GroupShard {
         var answer = OffsetCommitResponse()
         var seen: Set<TopicIDPartition> = []
         answer.topics = request.topics.map { wanted in
-            var topic = OffsetCommitResponse.OffsetCommitResponseTopic()
-            (topic.name, topic.topicId) = (wanted.name, wanted.topicId)
+            var topic = OffsetCommitResponse.OffsetCommitResponseTopic(
+                name: wanted.name, topicId: wanted.topicId)
             let known = version >= 10 ? image.topic(wanted.topicId) : image.topic(named: wanted.name)
             topic.partitions = wanted.partitions.map { part in
-                var one = OffsetCommitResponse.OffsetCommitResponsePartition()
-                one.partitionIndex = part.partitionIndex
+                var one = OffsetCommitResponse.OffsetCommitResponsePartition(
+                    partitionIndex: part.partitionIndex)
                 guard let known, part.partitionIndex >= 0, part.partitionIndex < known.partitionCount else {
                     one.errorCode = (known == nil && version >= 10 ? ErrorCode.unknownTopicId : .unknownTopicOrPartition).rawValue
                     return one
@@ -84,17 +84,16 @@ extension GroupShard {
     // MARK: - In transactions
 
     package func commit(_ request: TxnOffsetCommitRequest, version: Int16) -> TxnOffsetCommitResponse {
-        var plain = OffsetCommitRequest()
-        (plain.groupId, plain.memberId, plain.groupInstanceId) = (request.groupId, request.memberId, request.groupInstanceId)
-        plain.generationIdOrMemberEpoch = request.generationIdOrMemberEpoch
+        var plain = OffsetCommitRequest(
+            groupId: request.groupId, generationIdOrMemberEpoch: request.generationIdOrMemberEpoch,
+            memberId: request.memberId, groupInstanceId: request.groupInstanceId)
         plain.topics = request.topics.map { asked in
-            var topic = OffsetCommitRequest.OffsetCommitRequestTopic()
-            (topic.name, topic.topicId) = (asked.name, asked.topicId)
+            var topic = OffsetCommitRequest.OffsetCommitRequestTopic(name: asked.name, topicId: asked.topicId)
             topic.partitions = asked.partitions.map { part in
-                var one = OffsetCommitRequest.OffsetCommitRequestPartition()
-                (one.partitionIndex, one.committedOffset) = (part.partitionIndex, part.committedOffset)
-                (one.committedLeaderEpoch, one.committedMetadata) = (part.committedLeaderEpoch, part.committedMetadata)
-                return one
+                .init(
+                    partitionIndex: part.partitionIndex, committedOffset: part.committedOffset,
+                    committedLeaderEpoch: part.committedLeaderEpoch,
+                    committedMetadata: part.committedMetadata)
             }
             return topic
         }
@@ -102,11 +101,11 @@ extension GroupShard {
         let found = commit(plain, version: version >= 6 ? 10 : 8, in: .init(id: request.producerId, epoch: request.producerEpoch))
         var answer = TxnOffsetCommitResponse()
         answer.topics = found.topics.map { told in
-            var topic = TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic()
-            (topic.name, topic.topicId) = (told.name, told.topicId)
+            var topic = TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic(
+                name: told.name, topicId: told.topicId)
             topic.partitions = told.partitions.map { part in
-                var one = TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition()
-                (one.partitionIndex, one.errorCode) = (part.partitionIndex, part.errorCode)
+                var one = TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition(
+                    partitionIndex: part.partitionIndex, errorCode: part.errorCode)
                 // The only one of these that producers know: they abort, and go on.
                 if [ErrorCode.staleMemberEpoch, .groupIdNotFound].contains(where: { $0.rawValue == part.errorCode }) { one.errorCode = ErrorCode.illegalGeneration.rawValue }
                 return one
@@ -137,8 +136,7 @@ extension GroupShard {
     package func fetchOffsets(
         _ request: OffsetFetchRequest.OffsetFetchRequestGroup, version: Int16, requireStable: Bool = false
     ) -> OffsetFetchResponse.OffsetFetchResponseGroup {
-        var answer = OffsetFetchResponse.OffsetFetchResponseGroup()
-        answer.groupId = request.groupId
+        var answer = OffsetFetchResponse.OffsetFetchResponseGroup(groupId: request.groupId)
         if request.memberId != nil || request.memberEpoch >= 0, let group = table[request.groupId],
             let refusal = group.errorForOffsetFetch(by: request.memberId ?? "", epoch: request.memberEpoch, version: version)
         {
@@ -148,17 +146,16 @@ extension GroupShard {
         let pendingPartitions = requireStable ? offsets.pending.partitions(of: request.groupId) : [:]
         let wanted = request.topics ?? allTopics(of: request.groupId)
         answer.topics = wanted.map { wanted in
-            var topic = OffsetFetchResponse.OffsetFetchResponseTopics()
-            (topic.name, topic.topicId) = (wanted.name, wanted.topicId)
+            var topic = OffsetFetchResponse.OffsetFetchResponseTopics(
+                name: wanted.name, topicId: wanted.topicId)
             let name = version >= 10 ? image.topic(wanted.topicId)?.name : wanted.name
             // A request may name any number of partitions.
             let known = name.flatMap { offsets[request.groupId][$0] }
             let current = name.flatMap { image.topic(named: $0)?.id }
             let open = name.flatMap { pendingPartitions[$0] } ?? []
             topic.partitions = wanted.partitionIndexes.map { partition in
-                var one = OffsetFetchResponse.OffsetFetchResponsePartitions()
-                one.partitionIndex = partition
-                one.committedOffset = -1
+                var one = OffsetFetchResponse.OffsetFetchResponsePartitions(
+                    partitionIndex: partition, committedOffset: -1)
                 if name == nil {
                     one.errorCode = ErrorCode.unknownTopicId.rawValue
                     return one
@@ -185,9 +182,8 @@ extension GroupShard {
             let name = key.text
             let current = partitions.filter { isCurrent($0.value, name) }
             guard !current.isEmpty, let id = image.topic(named: name)?.id else { return nil }
-            var topic = OffsetFetchRequest.OffsetFetchRequestTopics()
-            (topic.name, topic.topicId, topic.partitionIndexes) = (name, id, current.keys.sorted())
-            return topic
+            return OffsetFetchRequest.OffsetFetchRequestTopics(
+                name: name, topicId: id, partitionIndexes: current.keys.sorted())
         }
     }
 
@@ -205,13 +201,12 @@ extension GroupShard {
             return answer
         }
         answer.topics = request.topics.map { wanted in
-            var topic = OffsetDeleteResponse.OffsetDeleteResponseTopic()
-            topic.name = wanted.name
+            var topic = OffsetDeleteResponse.OffsetDeleteResponseTopic(name: wanted.name)
             let count = image.topic(named: wanted.name)?.partitionCount ?? 0
             let isRead = group.reads(wanted.name)
             topic.partitions = wanted.partitions.map { part in
-                var one = OffsetDeleteResponse.OffsetDeleteResponsePartition()
-                one.partitionIndex = part.partitionIndex
+                var one = OffsetDeleteResponse.OffsetDeleteResponsePartition(
+                    partitionIndex: part.partitionIndex)
                 if part.partitionIndex < 0 || part.partitionIndex >= count {
                     one.errorCode = ErrorCode.unknownTopicOrPartition.rawValue
                 } else if isRead {

@@ -190,10 +190,8 @@ package final class GroupShard: CoordinatorMachine {
     }
 
     package func heartbeat(_ request: HeartbeatRequest) -> HeartbeatResponse {
-        var answer = HeartbeatResponse()
         let found = consumerGroup(request.groupId)?.heartbeat(request) ?? classicGroup(request.groupId)?.heartbeat(request)
-        answer.errorCode = (found ?? .unknownMemberId).rawValue
-        return answer
+        return HeartbeatResponse(errorCode: (found ?? .unknownMemberId).rawValue)
     }
 
     package func leave(_ request: LeaveGroupRequest, version: Int16) -> LeaveGroupResponse {
@@ -203,11 +201,9 @@ package final class GroupShard: CoordinatorMachine {
             return answer
         }
         answer.members = request.members.map { member in
-            var one = LeaveGroupResponse.MemberResponse()
-            one.memberId = member.memberId
-            one.groupInstanceId = member.groupInstanceId
-            one.errorCode = leave(request.groupId, member.memberId, instance: member.groupInstanceId).rawValue
-            return one
+            .init(
+                memberId: member.memberId, groupInstanceId: member.groupInstanceId,
+                errorCode: leave(request.groupId, member.memberId, instance: member.groupInstanceId).rawValue)
         }
         return answer
     }

@@ -74,9 +74,9 @@ final class ShareGroup: AssignedGroup {
                 lastAssignment = member.assignment
             }
             (member.previousEpoch, member.epoch) = (member.epoch, epoch)
-            var value = ShareGroupCurrentMemberAssignmentValue()
-            (value.memberEpoch, value.previousMemberEpoch) = (member.epoch, member.previousEpoch)
-            value.assignedPartitions = member.partitions.map { .init($0) }
+            let value = ShareGroupCurrentMemberAssignmentValue(
+                memberEpoch: member.epoch, previousMemberEpoch: member.previousEpoch,
+                assignedPartitions: member.partitions.map { .init($0) })
             write(.current(member: member.id, value))
         }
         members.annotate(member.id) { $0.hasJustJoined = joins }
@@ -101,9 +101,7 @@ final class ShareGroup: AssignedGroup {
     }
 
     func epochRecord(_ epoch: Int32) -> ShareRecord {
-        var value = ShareGroupMetadataValue()
-        value.epoch = epoch
-        return .epoch(value)
+        return .epoch(ShareGroupMetadataValue(epoch: epoch))
     }
 
     func save() { write(epochRecord(epoch)) }

@@ -90,9 +90,8 @@ package final class ShareGroups {
         // Kafka assigns in the second heartbeat, so a client may look for its partitions there.
         guard member.epoch != request.memberEpoch || request.subscribedTopicNames != nil || isSecondHeartbeat
         else { return }
-        var assignment = ShareGroupHeartbeatResponse.Assignment()
-        assignment.topicPartitions = member.partitions.map { .init($0) }
-        response.assignment = assignment
+        response.assignment = ShareGroupHeartbeatResponse.Assignment(
+            topicPartitions: member.partitions.map { .init($0) })
     }
 
     private func checkLimits(
@@ -148,24 +147,20 @@ package final class ShareGroups {
     }
 
     package func describe(_ id: String, _ image: ClusterImage) -> ShareGroupDescribeResponse.DescribedGroup {
-        var described = ShareGroupDescribeResponse.DescribedGroup()
-        described.groupId = id
+        var described = ShareGroupDescribeResponse.DescribedGroup(groupId: id)
         do throws(GroupRefusal) {
             let group = try table.existing(id, as: ShareGroup.self)
             (described.groupState, described.assignorName) = (group.stateName, "simple")
             (described.groupEpoch, described.assignmentEpoch) = (group.epoch, group.epoch)
             described.members = group.members.sorted.map { member in
-                var entry = ShareGroupDescribeResponse.Member()
-                (entry.memberId, entry.memberEpoch, entry.rackId) = (
-                    member.id, member.epoch, member.metadata.rackId
-                )
-                (entry.clientId, entry.clientHost) = (member.metadata.clientId, member.metadata.clientHost)
-                entry.subscribedTopicNames = member.metadata.subscribedTopicNames
+                var entry = ShareGroupDescribeResponse.Member(
+                    memberId: member.id, rackId: member.metadata.rackId, memberEpoch: member.epoch,
+                    clientId: member.metadata.clientId, clientHost: member.metadata.clientHost,
+                    subscribedTopicNames: member.metadata.subscribedTopicNames)
                 entry.assignment.topicPartitions = member.partitions.compactMap { topicID, partitions in
                     guard let name = image.topic(topicID)?.name else { return nil }
-                    var topic = ShareGroupDescribeResponse.TopicPartitions()
-                    (topic.topicId, topic.topicName, topic.partitions) = (topicID, name, partitions)
-                    return topic
+                    return ShareGroupDescribeResponse.TopicPartitions(
+                        topicId: topicID, topicName: name, partitions: partitions)
                 }
                 return entry
             }

@@ -13,7 +13,7 @@ final class SubscribedTopics {
     private var patternCounts: [ExactText: Int] = [:]
     /// The matches of each resolved pattern among `patternTopics`.
     private var patterns: [ExactText: [ExactText]] = [:]
-    private var patternTopics: TreeDictionary<ExactText, TopicID> = [:]
+    private var patternTopics: TreeDictionary<ExactText, TopicID> = .init()
     /// With an authorizer: the part of `patterns` that each member may describe, and the ACLs that decided it.
     private var visibleTopics: [PatternView: [ExactText]] = [:]
     private var aclGeneration: UInt64 = 0

@@ -30,6 +30,7 @@ final class PendingShareCall {
     /// The deadline has passed or there are records, so `bytesMin` no longer applies.
     private(set) var isOverdue: Bool = false
     private let loop: LoopEnvironment
+    private let metrics: ShareMetrics
     private let writeTimeoutMs: Int64
     private var completion: ((ShareOutcome) -> Void)?
     private var outcome: ShareOutcome = [:]
@@ -45,12 +46,11 @@ final class PendingShareCall {
     private var commitTimer: LoopTimers.Timer?
 
     init(
-        _ call: ShareCall, loop: LoopEnvironment, writeTimeoutMs: Int64,
+        _ call: ShareCall, _ services: ShareServices, writeTimeoutMs: Int64,
         completion: @escaping (ShareOutcome) -> Void
     ) {
-        (self.call, self.loop, self.writeTimeoutMs, self.completion) = (
-            call, loop, writeTimeoutMs, completion
-        )
+        (self.call, self.writeTimeoutMs, self.completion) = (call, writeTimeoutMs, completion)
+        (loop, metrics) = (services.loop, services.metrics)
         isFetching = call.fetch != nil
     }
 
@@ -214,9 +214,7 @@ final class PendingShareCall {
             let key = delivery.partition.scope.key
             outcome[key, default: PartitionOutcome()].records = delivery.records
             outcome[key]!.acquired = delivery.acquisition.ranges
-            loop.shareMetrics.delivered.add(
-                UInt64(
-                    delivery.acquisition.ranges.reduce(0) { $0 + $1.offsets.count }))
+            metrics.delivered.add(UInt64(delivery.acquisition.ranges.reduce(0) { $0 + $1.offsets.count }))
         }
         partitions = []
         let finished = outcome

@@ -11,10 +11,10 @@ struct QueueLog {
     private var loadLine: RepeatedLine = RepeatedLine()
 
     mutating func report(
-        _ events: QueueEvents, of queue: DeliveryQueue, _ scope: QueueScope, _ loop: LoopEnvironment
+        _ events: QueueEvents, of queue: DeliveryQueue, _ scope: QueueScope, _ services: ShareServices
     ) {
         if events == QueueEvents() { return }
-        let metrics = loop.shareMetrics
+        let (loop, metrics) = (services.loop, services.metrics)
         metrics.accepted.add(events.accepted)
         metrics.released.add(events.released)
         metrics.rejected.add(events.rejected)

@@ -39,12 +39,13 @@ package struct QueuesFeature: Feature {
     package func start(on services: DataServices) {
         let (loop, writer, peers) = (services.loop, services.writer, services.peers)
         let registry = loop.registry
-        registry.add(metrics)
         let client = ShareStateClient(loop: loop, peers: peers, dispatcher: services.dispatcher)
-        registry.add(ShareCoordinator(loop: loop, writer: writer, peers: peers)).runtime.start()
+        registry.add(ShareCoordinator(loop: loop, writer: writer, peers: peers, metrics: metrics)).runtime
+            .start()
         let admin = registry.add(ShareGroupAdmin(loop: loop, groups: services.part(), client: client))
         registry.add(admin as any ShareGroupDeleter)
-        let partitions = SharePartitions(loop: loop, writer: writer, peers: peers, client: client)
+        let shared = ShareServices(loop: loop, writer: writer, peers: peers, client: client, metrics: metrics)
+        let partitions = SharePartitions(shared, writer: writer, client: client)
         registry.add(
             ShareRequests(loop: loop, connections: services.connections, peers: peers, partitions: partitions)
         )

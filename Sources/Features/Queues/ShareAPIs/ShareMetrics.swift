@@ -113,7 +113,3 @@ package final class ShareMetrics: Sendable {
         }
     }
 }
-
-extension LoopEnvironment {
-    var shareMetrics: ShareMetrics { registry.part() }
-}

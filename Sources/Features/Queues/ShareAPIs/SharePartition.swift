@@ -224,7 +224,7 @@ final class SharePartition {
         isServing = false
         if active.queue.hasChanges { active.writer.write() }
         active.deadLetters.startIfNeeded()
-        log.report(active.queue.takeEvents(), of: active.queue, scope, loop)
+        log.report(active.queue.takeEvents(), of: active.queue, scope, services)
         endOverdueFetches()
         if !isRetired { schedule(at: active.queue.nextDeadline(now: loop.turn.now)) }
     }

@@ -2,8 +2,8 @@ import BrokerRuntime
 import LogMaintenance
 import Metadata
 package import Partitions
-package import Replication
-package import Requests
+import Replication
+import Requests
 import Shares
 import Vocabulary
 
@@ -23,11 +23,10 @@ package final class SharePartitions: PartitionObserver {
     private var calls: [SessionToken: PendingShareCall] = [:]
     private var isCheckScheduled: Bool = false
 
-    package init(
-        loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections, client: ShareStateClient
-    ) {
-        (self.loop, self.client) = (loop, client)
-        services = ShareServices(loop: loop, writer: writer, peers: peers, client: client)
+    var metrics: ShareMetrics { services.metrics }
+
+    init(_ services: ShareServices, writer: PartitionWriter, client: ShareStateClient) {
+        (loop, self.services, self.client) = (services.loop, services, client)
         writer.addObserver(self)
         loop.registry.mailboxes.open(SharePartitionsMessage.self, receive: receive)
         loop.registry.mailboxes.open(RetentionCheck.self) { self.retention.add($0) }
@@ -68,8 +67,7 @@ package final class SharePartitions: PartitionObserver {
     // MARK: - Calls
 
     private func start(_ call: ShareCall, completion: @escaping (ShareOutcome) -> Void) {
-        let pending = PendingShareCall(call, loop: loop, writeTimeoutMs: rules(of: call.group).writeTimeoutMs)
-        {
+        let pending = PendingShareCall(call, services, writeTimeoutMs: rules(of: call.group).writeTimeoutMs) {
             [unowned self] outcome in
             calls[call.session] = nil
             completion(outcome)

@@ -26,25 +26,25 @@ final class ShareServices {
         StateBatcher<
             WriteShareStateRequest, WriteShareStateRequest.Queue, WriteShareStateResponse.QueueResult
         >
+    let metrics: ShareMetrics
     let deadLetters: DeadLetterProducer
     var cache: Cache = Cache()
     private var cachedRules: [ExactText: DeliveryRules] = [:]
     private var rulesVersion: UInt64 = 0
 
-    init(loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections, client: ShareStateClient) {
-        self.loop = loop
+    init(
+        loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections, client: ShareStateClient,
+        metrics: ShareMetrics
+    ) {
+        (self.loop, self.metrics) = (loop, metrics)
         deadLetters = DeadLetterProducer(loop: loop, writer: writer, peers: peers)
         reads = StateBatcher(loop: loop, client: client, purpose: .shareReads) { items in
-            var request = ReadShareStateRequest()
-            request.queues = items
-            return request
+            ReadShareStateRequest(queues: items)
         } outcomes: {
             $0.results
         }
         writes = StateBatcher(loop: loop, client: client, purpose: .shareWrites) { items in
-            var request = WriteShareStateRequest()
-            request.queues = items
-            return request
+            WriteShareStateRequest(queues: items)
         } outcomes: {
             $0.results
         }

@@ -14,12 +14,15 @@ package final class ShareStateShard: CoordinatorMachine {
     /// So that sums over partitions cannot overflow.
     private static let countMax: Int64 = 1 << 42
     private static let slotsMax: Int32 = 1 << 26
+    private static let formerTopicsMax: Int = 1000
 
     package var image: ClusterImage
     package var memoryBytesMax: Int = .max
     package private(set) var nextDeadline: Instant?
     private let memory: MemoryShare
     private var groups: [ExactText: [TopicIDPartition: StoredQueue]] = [:]
+    /// Deleted topics that a group had queues of. The header of partition 0 stays in the log, with the topic's name.
+    private var formerTopics: [(key: ShareQueueKey, name: ExactText)] = []
     private var records: [CoordinatorRecord] = []
     private var now: Moment
     private var random: SeededGenerator
@@ -70,6 +73,7 @@ package final class ShareStateShard: CoordinatorMachine {
             for (partition, queue) in queues(of: group.text) {
                 records += queue.finishReplay()
                 if queue.header == nil { forget(group.text, partition) }
+                updateHeader(of: partition, in: queue)
             }
         }
         return false
@@ -78,17 +82,51 @@ package final class ShareStateShard: CoordinatorMachine {
     package func wake() { nextDeadline = now.instant.adding(milliseconds: Self.sweepIntervalMs) }
     package func excuseDelay() {}
 
-    /// Drops the queues of deleted topics.
     package func advance() {
-        for group in groups.keys.sorted() {
-            for (partition, queue) in queues(of: group.text) where image.topic(partition.topic) == nil {
-                // Otherwise this broker has not seen the topic's creation yet.
-                if let header = queue.header, header.metadataOffset <= image.lastOffset.value {
-                    delete(group.text, partition)
-                }
-            }
-        }
+        for group in groupIDs { dropDeletedTopics(of: group) }
         wake()
+    }
+
+    /// Earlier releases write no topic name, and a restored cluster has the metadata offsets of its original.
+    private func updateHeader(of partition: TopicIDPartition, in queue: StoredQueue) {
+        guard var header = queue.header, let topic = image.topic(partition.topic) else { return }
+        let name = partition.partition == 0 ? topic.name : ""
+        guard header.topicName != name || header.metadataOffset > image.lastOffset.value else { return }
+        (header.topicName, header.metadataOffset) = (name, min(header.metadataOffset, image.lastOffset.value))
+        queue.write([], header: header, to: &records)
+    }
+
+    private func dropDeletedTopics(of group: String) {
+        for (partition, queue) in queues(of: group) {
+            updateHeader(of: partition, in: queue)
+            // With a later offset, this broker has not seen the topic's creation yet.
+            guard image.topic(partition.topic) == nil, let header = queue.header,
+                header.metadataOffset <= image.lastOffset.value
+            else { continue }
+            if header.topicName.isEmpty {
+                delete(group, partition)
+                continue
+            }
+            queue.reset(to: header, &records)
+            forget(group, partition)
+            if formerTopics.count == Self.formerTopicsMax { deleteFormerTopic(at: 0) }
+            let key = ShareQueueKey(groupId: group, topicId: partition.topic, partition: partition.partition)
+            formerTopics.append((key, header.topicName.exact))
+        }
+    }
+
+    /// The indexes in `formerTopics`, in descending order.
+    /// - Parameter topic: selects those with its name. Nil selects all.
+    private func predecessors(of topic: TopicID?, in group: String) -> [Int] {
+        let name = topic.flatMap { image.topic($0)?.name.exact }
+        return formerTopics.indices.reversed().filter {
+            (topic == nil || formerTopics[$0].name == name)
+                && formerTopics[$0].key.groupId.exact == group.exact
+        }
+    }
+
+    private func deleteFormerTopic(at index: Int) {
+        records.append(CoordinatorRecord(ShareQueueKey.recordType, formerTopics.remove(at: index).key, nil))
     }
 
     // MARK: - Requests of partition leaders
@@ -132,9 +170,7 @@ package final class ShareStateShard: CoordinatorMachine {
                 result.cursor = Int32(slot)
                 break
             }
-            var page = ReadShareStateResponse.Page()
-            (page.number, page.entries) = (stored.number, stored.entries)
-            result.pages.append(page)
+            result.pages.append(ReadShareStateResponse.Page(number: stored.number, entries: stored.entries))
             bytesLeft -= stored.entries.count + 16
         }
         return result
@@ -174,6 +210,7 @@ package final class ShareStateShard: CoordinatorMachine {
     package func alter(_ request: AlterShareStateRequest) -> AlterShareStateResponse {
         var response = AlterShareStateResponse()
         let group = request.groupId
+        dropDeletedTopics(of: group)
         let existing = queues(of: group).map(\.key)
         let knownTopics = Set(existing.map(\.topic))
         if let error = check(request) {
@@ -181,14 +218,27 @@ package final class ShareStateShard: CoordinatorMachine {
             return response
         }
         for topic in request.topics {
+            let former = predecessors(of: topic.topicId, in: group)
+            // A topic that was deleted before a cluster's restore point still counts as known.
+            let name = image.topic(topic.topicId)?.name
+            let isRecreated =
+                !former.isEmpty
+                || !knownTopics.contains(topic.topicId)
+                    && knownTopics.contains { queue(group, $0, 0)?.header?.topicName == name }
+            // With `latest`, the group would miss what was written to a new partition before it noticed.
+            let start: Int64 = isRecreated || knownTopics.contains(topic.topicId) ? 0 : -1
             for index in 0..<topic.partitionCount where queue(group, topic.topicId, index) == nil {
-                // With `latest`, the group would miss what was written to an added partition before it noticed.
-                reset(group, topic.topicId, index, to: knownTopics.contains(topic.topicId) ? 0 : -1)
+                // A restored log may start after 0. As after a reset, the offsets before it are not expired tasks.
+                reset(group, topic.topicId, index, to: start, isRequested: isRecreated)
             }
             for change in topic.resets {
                 reset(group, topic.topicId, change.partition, to: change.startOffset, isRequested: true)
             }
+            // Last, so that any prefix of the records has the former topic or the new one.
+            former.forEach(deleteFormerTopic)
         }
+        for topic in request.deletedTopics { predecessors(of: topic, in: group).forEach(deleteFormerTopic) }
+        if request.deletesGroup { predecessors(of: nil, in: group).forEach(deleteFormerTopic) }
         let deleted = request.deletesGroup ? knownTopics : knownTopics.intersection(request.deletedTopics)
         for partition in existing where deleted.contains(partition.topic) { delete(group, partition) }
         response.deletedTopics = deleted.sorted()
@@ -216,7 +266,7 @@ package final class ShareStateShard: CoordinatorMachine {
     private func reset(
         _ group: String, _ topic: TopicID, _ index: Int32, to offset: Int64, isRequested: Bool = false
     ) {
-        var header = ShareQueueValue()
+        var header = ShareQueueValue(topicName: index == 0 ? image.topic(topic)?.name ?? "" : "")
         if isRequested {
             let epoch = image.partition(topic, index)?.leaderEpoch.value ?? -1
             header.lastLeaderEpoch = QueuePosition.epochAfterReset(in: epoch)
@@ -237,8 +287,7 @@ package final class ShareStateShard: CoordinatorMachine {
 
     /// Includes the partitions that were added to a topic since a member's last heartbeat. `alter` starts them at 0.
     package func snapshots(of group: String) -> [QueueSnapshot] {
-        var unread = ShareQueueValue()
-        unread.nextOffset = 0
+        let unread = ShareQueueValue(nextOffset: 0)
         return Set(queues(of: group).filter { $0.value.header != nil }.map(\.key.topic)).sorted().flatMap {
             topic in
             (0..<(image.topic(topic)?.partitionCount ?? 0)).map { index in
@@ -256,8 +305,8 @@ package final class ShareStateShard: CoordinatorMachine {
         return groupIDs.flatMap { group in
             let topics = Set((groups[group] ?? [:]).lazy.filter { $0.value.header != nil }.map(\.key.topic))
             return topics.flatMap { byTopic[$0] ?? [] }.sorted().compactMap { key in
-                var item = ListShareStartOffsetsResponse.Queue()
-                (item.groupId, item.topicId, item.partition) = (group, key.topic, key.partition)
+                var item = ListShareStartOffsetsResponse.Queue(
+                    groupId: group, topicId: key.topic, partition: key.partition)
                 // A partition that was added to the topic starts at 0, as in `snapshots`.
                 item.startOffset = groups[group]?[key]?.startOffset ?? 0
                 return item.startOffset < 0 ? nil : item
@@ -277,8 +326,7 @@ package final class ShareStateShard: CoordinatorMachine {
 
     private func makeQueue(_ group: String, _ topic: TopicID, _ index: Int32) -> StoredQueue {
         if let known = queue(group, topic, index) { return known }
-        var key = ShareQueueKey()
-        (key.groupId, key.topicId, key.partition) = (group, topic, index)
+        let key = ShareQueueKey(groupId: group, topicId: topic, partition: index)
         let queue = StoredQueue(key, memory: memory)
         groups[group, default: [:]][TopicIDPartition(topic: topic, partition: index)] = queue
         return queue

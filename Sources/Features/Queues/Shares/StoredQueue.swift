@@ -113,12 +113,10 @@ final class StoredQueue {
     }
 
     private func record(ofSlot slot: Int, _ page: StoredPage?) -> CoordinatorRecord {
-        var pageKey = SharePageKey()
-        (pageKey.groupId, pageKey.topicId) = (key.groupId, key.topicId)
-        (pageKey.partition, pageKey.slot) = (key.partition, Int32(slot))
+        let pageKey = SharePageKey(
+            groupId: key.groupId, topicId: key.topicId, partition: key.partition, slot: Int32(slot))
         guard let page, let header else { return CoordinatorRecord(SharePageKey.recordType, pageKey, nil) }
-        var value = SharePageValue()
-        (value.generation, value.number, value.entries) = (header.generation, page.number, page.entries)
+        let value = SharePageValue(generation: header.generation, number: page.number, entries: page.entries)
         return CoordinatorRecord(SharePageKey.recordType, pageKey, value)
     }
 }
@@ -138,10 +136,9 @@ package struct QueueSnapshot: Sendable {
     /// `oldestWaitingTime` covers only the records below `nextOffset`.
     /// - Parameter log: from the start offset to the high watermark. Nil if unknown.
     package func counts(log: Range<Int64>?, now: Timestamp) -> Counts {
-        var counts = Counts()
-        (counts.topicId, counts.partition) = (partition.topic, partition.partition)
-        (counts.dead, counts.expired) = (header.deadCount, header.expiredCount)
-        counts.endOffset = log?.upperBound ?? -1
+        var counts = Counts(
+            topicId: partition.topic, partition: partition.partition, endOffset: log?.upperBound ?? -1,
+            dead: header.deadCount, expired: header.expiredCount)
         guard nextOffset >= 0 else { return counts }
         let logStart = log?.lowerBound ?? 0
         counts.startOffset = max(nextOffset, logStart)

@@ -79,7 +79,7 @@ final class TaskPage {
     func shrink() { if entries.capacity > entries.count + 8 { entries = entries.map { $0 } } }
 }
 
-/// The stored form of a page: runs of equal entries at consecutive offsets. See docs/storage-formats.md.
+/// The stored form of a page: runs of equal entries at consecutive offsets. See docs/internals/storage-formats.md.
 package enum PageFormat {
     package struct Run {
         /// Relative to the page.

@@ -1,4 +1,4 @@
-/// The limits that docs/schema-registry.md states.
+/// The limits that docs/use/schema-registry.md states.
 @usableFromInline package enum SchemaLimits {
     package static let textBytes: Int = 1 << 20
     /// A schema together with its direct and indirect references.

@@ -8,7 +8,7 @@ import Vocabulary
 struct AlterClientQuotasHandler: AnyBrokerHandler, AuditedHandler {
     typealias Request = AlterClientQuotasRequest
 
-    private typealias Entry = AlterClientQuotasRequest.EntryData
+    private typealias Entry = Request.EntryData
 
     let changes: SecurityChanges
 
@@ -54,20 +54,12 @@ struct AlterClientQuotasHandler: AnyBrokerHandler, AuditedHandler {
             settings: entry.ops.map { QuotaChange.Setting(key: $0.key, value: $0.remove ? nil : $0.value) })
     }
 
-    private static func response(to request: AlterClientQuotasRequest, _ errors: [MetadataError?])
-        -> AlterClientQuotasResponse
-    {
-        var response = AlterClientQuotasResponse()
-        response.entries = zip(request.entries, errors).map { entry, error in
-            var result = AlterClientQuotasResponse.EntryData()
-            (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
-            result.entity = entry.entity.map { given in
-                var component = AlterClientQuotasResponse.EntityData()
-                (component.entityType, component.entityName) = (given.entityType, given.entityName)
-                return component
-            }
-            return result
-        }
-        return response
+    private static func response(to request: Request, _ errors: [MetadataError?]) -> Response {
+        Response(
+            entries: zip(request.entries, errors).map { entry, error in
+                .init(
+                    errorCode: error?.code.rawValue ?? 0, errorMessage: error?.message,
+                    entity: entry.entity.map { .init(entityType: $0.entityType, entityName: $0.entityName) })
+            })
     }
 }

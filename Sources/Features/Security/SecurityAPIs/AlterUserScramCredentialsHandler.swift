@@ -21,21 +21,13 @@ final class AlterUserScramCredentialsHandler: AnyBrokerHandler, AuditedHandler {
         logins = services.loop.broker.config.security.listeners.values.compactMap(\.login)
     }
 
-    static func accesses(of request: Request, version: Int16) -> [Access] {
-        [Access(.alter, .cluster)]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [Access(.alter, .cluster)] }
 
-    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
-        -> AlterUserScramCredentialsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(users(in: request).all.map { ($0.user, MetadataError(error)) })
     }
 
-    static func changes(
-        _ request: Request, _ response: AlterUserScramCredentialsResponse, version: Int16
-    )
-        -> [AdminChange]
-    {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         let errors = Dictionary(response.results.map { ($0.user.exact, $0.errorCode) }) { first, _ in first }
         func change(_ verb: String, _ user: String, _ code: Int8) -> AdminChange {
             let mechanism = ScramMechanism(rawValue: code)?.name ?? "unknown"
@@ -47,7 +39,7 @@ final class AlterUserScramCredentialsHandler: AnyBrokerHandler, AuditedHandler {
             + request.upsertions.map { change("set", $0.name, $0.mechanism) }
     }
 
-    func handle(_ request: Request, _ reply: Reply<AlterUserScramCredentialsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let users = Self.users(in: request).all
         // Checked before any key is derived.
         do throws(MetadataError) {
@@ -102,17 +94,10 @@ final class AlterUserScramCredentialsHandler: AnyBrokerHandler, AuditedHandler {
                 iterations: upsertion.iterations))
     }
 
-    private static func response(_ results: [(user: String, error: MetadataError?)])
-        -> AlterUserScramCredentialsResponse
-    {
-        var response = AlterUserScramCredentialsResponse()
-        response.results = results.map { user, error in
-            var result = AlterUserScramCredentialsResponse.AlterUserScramCredentialsResult()
-            (result.user, result.errorCode, result.errorMessage) = (
-                user, error?.code.rawValue ?? 0, error?.message
-            )
-            return result
-        }
-        return response
+    private static func response(_ results: [(user: String, error: MetadataError?)]) -> Response {
+        Response(
+            results: results.map { user, error in
+                .init(user: user, errorCode: error?.code.rawValue ?? 0, errorMessage: error?.message)
+            })
     }
 }

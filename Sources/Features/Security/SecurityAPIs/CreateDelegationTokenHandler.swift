@@ -15,18 +15,13 @@ struct CreateDelegationTokenHandler: AnyBrokerHandler {
     /// Whether a permission is needed depends on the sender, so `handle` checks it.
     static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
-        -> CreateDelegationTokenResponse
-    {
-        var response = CreateDelegationTokenResponse()
-        response.errorCode = error.rawValue
-        response.issueTimestampMs = TokenService.noTime
-        response.expiryTimestampMs = TokenService.noTime
-        response.maxTimestampMs = TokenService.noTime
-        return response
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
+        Response(
+            errorCode: error.rawValue, issueTimestampMs: TokenService.noTime,
+            expiryTimestampMs: TokenService.noTime, maxTimestampMs: TokenService.noTime)
     }
 
-    func handle(_ request: Request, _ reply: Reply<CreateDelegationTokenResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let requester = PrincipalParts(reply.context.origin.principal.name.text)
         var owner = requester
         if let name = request.ownerPrincipalName, !name.isEmpty {

@@ -8,24 +8,19 @@ import Vocabulary
 /// DeleteAcls (31). The controller applies the filters, so they also match ACLs that this broker has not seen yet.
 /// Source: KIP-140, KIP-290.
 struct DeleteAclsHandler: AnyBrokerHandler, AuditedHandler {
-    private typealias Match = DeleteAclsResponse.DeleteAclsMatchingAcl
+    typealias Request = DeleteAclsRequest
+    private typealias Match = Response.DeleteAclsMatchingAcl
 
     let changes: SecurityChanges
 
-    static func accesses(of request: DeleteAclsRequest, version: Int16) -> [Access] {
-        [Access(.alter, .cluster)]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [Access(.alter, .cluster)] }
 
-    static func errorResponse(to request: DeleteAclsRequest, _ error: ErrorCode, version: Int16)
-        -> DeleteAclsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(request.filters.map { _ in .failure(MetadataError(error)) })
     }
 
     /// One entry for each deleted ACL, and for each filter that failed: it may still have taken effect.
-    static func changes(_ request: DeleteAclsRequest, _ response: DeleteAclsResponse, version: Int16)
-        -> [AdminChange]
-    {
+    static func changes(_ request: Request, _ response: Response, version: Int16) -> [AdminChange] {
         let access = Access(.alter, .cluster)
         return zip(request.filters, response.filterResults).flatMap { filter, result -> [AdminChange] in
             guard result.errorCode != 0 else {
@@ -37,7 +32,7 @@ struct DeleteAclsHandler: AnyBrokerHandler, AuditedHandler {
         }
     }
 
-    func handle(_ request: DeleteAclsRequest, _ reply: Reply<DeleteAclsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard changes.loop.broker.config.authorizer != nil else {
             return reply.send(Self.response(request.filters.map { _ in .failure(.noAuthorizer) }))
         }
@@ -53,10 +48,10 @@ struct DeleteAclsHandler: AnyBrokerHandler, AuditedHandler {
         }
     }
 
-    private static func response(_ outcomes: [Result<[ACLBinding], MetadataError>]) -> DeleteAclsResponse {
-        var response = DeleteAclsResponse()
+    private static func response(_ outcomes: [Result<[ACLBinding], MetadataError>]) -> Response {
+        var response = Response()
         response.filterResults = outcomes.map { outcome in
-            var result = DeleteAclsResponse.DeleteAclsFilterResult()
+            var result = Response.DeleteAclsFilterResult()
             switch outcome {
             case .success(let acls): (result.matchingAcls, result.errorMessage) = (acls.map(match), nil)
             case .failure(let error):
@@ -68,21 +63,17 @@ struct DeleteAclsHandler: AnyBrokerHandler, AuditedHandler {
     }
 
     private static func match(_ acl: ACLBinding) -> Match {
-        var match = Match()
-        match.errorMessage = nil
-        (match.resourceType, match.resourceName) = (acl.resourceType.rawValue, acl.resourceName.text)
-        match.patternType = acl.patternType.rawValue
-        (match.principal, match.host) = (acl.principal.text, acl.host)
-        (match.operation, match.permissionType) = (acl.operation.rawValue, acl.permission.rawValue)
-        return match
+        Match(
+            errorMessage: nil, resourceType: acl.resourceType.rawValue, resourceName: acl.resourceName.text,
+            patternType: acl.patternType.rawValue, principal: acl.principal.text, host: acl.host,
+            operation: acl.operation.rawValue, permissionType: acl.permission.rawValue)
     }
 
     private static func describe(_ match: Match) -> String {
-        var acl = CreateAclsRequest.AclCreation()
-        (acl.resourceType, acl.resourceName) = (match.resourceType, match.resourceName)
-        acl.resourcePatternType = match.patternType
-        (acl.principal, acl.host) = (match.principal, match.host)
-        (acl.operation, acl.permissionType) = (match.operation, match.permissionType)
+        let acl = CreateAclsRequest.AclCreation(
+            resourceType: match.resourceType, resourceName: match.resourceName,
+            resourcePatternType: match.patternType, principal: match.principal, host: match.host,
+            operation: match.operation, permissionType: match.permissionType)
         return (try? ACLBinding(acl))?.description ?? "with an invalid code"
     }
 }

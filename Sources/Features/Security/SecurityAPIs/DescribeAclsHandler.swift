@@ -7,19 +7,17 @@ import Vocabulary
 
 /// DescribeAcls (29). Source: KIP-140, KIP-290.
 struct DescribeAclsHandler: AnyBrokerHandler {
+    typealias Request = DescribeAclsRequest
+
     let loop: ControlEnvironment
 
-    static func accesses(of request: DescribeAclsRequest, version: Int16) -> [Access] {
-        [Access(.describe, .cluster)]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [Access(.describe, .cluster)] }
 
-    static func errorResponse(to request: DescribeAclsRequest, _ error: ErrorCode, version: Int16)
-        -> DescribeAclsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(MetadataError(error))
     }
 
-    func handle(_ request: DescribeAclsRequest, _ reply: Reply<DescribeAclsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         do throws(MetadataError) {
             guard loop.broker.config.authorizer != nil else {
                 throw MetadataError(.securityDisabled, "No Authorizer is configured on the broker")
@@ -32,30 +30,27 @@ struct DescribeAclsHandler: AnyBrokerHandler {
         }
     }
 
-    private static func response(_ error: MetadataError) -> DescribeAclsResponse {
-        var response = DescribeAclsResponse()
-        (response.errorCode, response.errorMessage) = (error.code.rawValue, error.message)
-        return response
+    private static func response(_ error: MetadataError) -> Response {
+        Response(errorCode: error.code.rawValue, errorMessage: error.message)
     }
 
     /// - Parameter acls: sorted, so that those of one pattern are adjacent.
-    private static func response(_ acls: [ACLBinding]) -> DescribeAclsResponse {
-        var response = DescribeAclsResponse()
+    private static func response(_ acls: [ACLBinding]) -> Response {
+        var response = Response()
         var previous: ACLBinding?
         for acl in acls {
             if previous?.resourceType != acl.resourceType || previous?.patternType != acl.patternType
                 || previous?.resourceName != acl.resourceName
             {
-                var resource = DescribeAclsResponse.DescribeAclsResource()
-                resource.resourceType = acl.resourceType.rawValue
-                resource.resourceName = acl.resourceName.text
-                resource.patternType = acl.patternType.rawValue
+                let resource = Response.DescribeAclsResource(
+                    resourceType: acl.resourceType.rawValue, resourceName: acl.resourceName.text,
+                    patternType: acl.patternType.rawValue)
                 response.resources.append(resource)
             }
             previous = acl
-            var entry = DescribeAclsResponse.AclDescription()
-            (entry.principal, entry.host) = (acl.principal.text, acl.host)
-            (entry.operation, entry.permissionType) = (acl.operation.rawValue, acl.permission.rawValue)
+            let entry = Response.AclDescription(
+                principal: acl.principal.text, host: acl.host, operation: acl.operation.rawValue,
+                permissionType: acl.permission.rawValue)
             response.resources[response.resources.count - 1].acls.append(entry)
         }
         return response

@@ -23,36 +23,23 @@ struct DescribeClientQuotasHandler: AnyBrokerHandler {
         do throws(MetadataError) {
             try loop.image.require(.security)
             let filter = try QuotaFilter(request)
-            var response = DescribeClientQuotasResponse()
-            response.entries = loop.image.clientQuotas.matching(filter.matches).map(Self.entry)
+            let response = Response(entries: loop.image.clientQuotas.matching(filter.matches).map(Self.entry))
             reply.send(response, ifTooLarge: .policyViolation)
         } catch {
             reply.send(Self.response(error))
         }
     }
 
-    private static func response(_ error: MetadataError) -> DescribeClientQuotasResponse {
-        var response = DescribeClientQuotasResponse()
-        (response.errorCode, response.errorMessage, response.entries) = (
-            error.code.rawValue, error.message, nil
-        )
-        return response
+    private static func response(_ error: MetadataError) -> Response {
+        .init(errorCode: error.code.rawValue, errorMessage: error.message, entries: nil)
     }
 
-    private static func entry(_ entity: QuotaEntity, _ values: QuotaValues)
-        -> DescribeClientQuotasResponse.EntryData
-    {
-        var entry = DescribeClientQuotasResponse.EntryData()
-        entry.entity = entity.components.map { type, name in
-            var component = DescribeClientQuotasResponse.EntityData()
-            (component.entityType, component.entityName) = (type, name)
-            return component
-        }
+    private static func entry(_ entity: QuotaEntity, _ values: QuotaValues) -> Response.EntryData {
+        var entry = Response.EntryData(
+            entity: entity.components.map { type, name in .init(entityType: type, entityName: name) })
         entry.values = QuotaKey.allCases.compactMap { key in
             guard let number = values[key] else { return nil }
-            var value = DescribeClientQuotasResponse.ValueData()
-            (value.key, value.value) = (key.rawValue, number)
-            return value
+            return Response.ValueData(key: key.rawValue, value: number)
         }
         return entry
     }

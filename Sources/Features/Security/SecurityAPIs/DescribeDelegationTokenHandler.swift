@@ -15,7 +15,7 @@ struct DescribeDelegationTokenHandler: AnyBrokerHandler {
     /// `handle` leaves out the tokens that the sender may not see.
     static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    func handle(_ request: Request, _ reply: Reply<DescribeDelegationTokenResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let origin = reply.context.origin
         if let error = tokens.refusal(for: origin) { return reply.fail(error) }
         let named = request.owners.map { owners in
@@ -29,17 +29,13 @@ struct DescribeDelegationTokenHandler: AnyBrokerHandler {
                 || permissions.allows(Access(.describe, .delegationToken(token.id.exact)))
                 || permissions.allows(Access(.describeTokens, .user(token.owner.exact)))
         }
-        var response = DescribeDelegationTokenResponse()
-        response.tokens = visible.map { describe($0, version: reply.version) }
+        let response = Response(tokens: visible.map { describe($0, version: reply.version) })
         reply.send(response, ifTooLarge: .policyViolation)
     }
 
-    private func describe(_ token: DelegationToken, version: Int16)
-        -> DescribeDelegationTokenResponse.DescribedDelegationToken
-    {
+    private func describe(_ token: DelegationToken, version: Int16) -> Response.DescribedDelegationToken {
         let (owner, requester) = (PrincipalParts(token.owner), PrincipalParts(token.requester))
-        var entry = DescribeDelegationTokenResponse.DescribedDelegationToken()
-        (entry.principalType, entry.principalName) = (owner.type, owner.name)
+        var entry = Response.DescribedDelegationToken(principalType: owner.type, principalName: owner.name)
         if version >= 3 {
             entry.tokenRequesterPrincipalType = requester.type
             entry.tokenRequesterPrincipalName = requester.name
@@ -50,9 +46,8 @@ struct DescribeDelegationTokenHandler: AnyBrokerHandler {
         (entry.tokenId, entry.hmac) = (token.id, tokens.hmac(ofToken: token.id))
         entry.renewers = token.renewers.map { principal in
             let parts = PrincipalParts(principal)
-            var renewer = DescribeDelegationTokenResponse.DescribedDelegationTokenRenewer()
-            (renewer.principalType, renewer.principalName) = (parts.type, parts.name)
-            return renewer
+            return Response.DescribedDelegationTokenRenewer(
+                principalType: parts.type, principalName: parts.name)
         }
         return entry
     }

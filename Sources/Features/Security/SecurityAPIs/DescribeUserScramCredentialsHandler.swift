@@ -8,28 +8,23 @@ import Vocabulary
 /// DescribeUserScramCredentials (50): mechanisms and iteration counts, never salts or keys. Source: KIP-554.
 struct DescribeUserScramCredentialsHandler: AnyBrokerHandler {
     typealias Request = DescribeUserScramCredentialsRequest
-    private typealias UserResult = DescribeUserScramCredentialsResponse.DescribeUserScramCredentialsResult
+    private typealias UserResult = Response.DescribeUserScramCredentialsResult
 
     let loop: ControlEnvironment
 
-    static func accesses(of request: Request, version: Int16) -> [Access] {
-        [Access(.describe, .cluster)]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [Access(.describe, .cluster)] }
 
-    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
-        -> DescribeUserScramCredentialsResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(to: request, MetadataError(error))
     }
 
-    func handle(_ request: Request, _ reply: Reply<DescribeUserScramCredentialsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         do throws(MetadataError) { try loop.image.require(.security) } catch {
             return reply.send(Self.response(to: request, error))
         }
         let credentials = loop.image.credentials
         let named = (request.users ?? []).map(\.name)
-        var response = DescribeUserScramCredentialsResponse()
-        response.errorMessage = nil
+        var response = Response(errorMessage: nil)
         response.results = NamedUsers(named.isEmpty ? credentials.userNames : named).all.map {
             user, isRepeated in
             if isRepeated {
@@ -46,9 +41,7 @@ struct DescribeUserScramCredentialsHandler: AnyBrokerHandler {
             }
             var result = Self.result(user, nil)
             result.credentialInfos = stored.map { entry in
-                var info = DescribeUserScramCredentialsResponse.CredentialInfo()
-                (info.mechanism, info.iterations) = (entry.mechanism, entry.credential.iterations)
-                return info
+                .init(mechanism: entry.mechanism, iterations: entry.credential.iterations)
             }
             return result
         }
@@ -56,19 +49,12 @@ struct DescribeUserScramCredentialsHandler: AnyBrokerHandler {
     }
 
     private static func result(_ user: String, _ error: MetadataError?) -> UserResult {
-        var result = UserResult()
-        (result.user, result.errorCode, result.errorMessage) = (
-            user, error?.code.rawValue ?? 0, error?.message
-        )
-        return result
+        UserResult(user: user, errorCode: error?.code.rawValue ?? 0, errorMessage: error?.message)
     }
 
-    private static func response(to request: Request, _ error: MetadataError)
-        -> DescribeUserScramCredentialsResponse
-    {
-        var response = DescribeUserScramCredentialsResponse()
-        (response.errorCode, response.errorMessage) = (error.code.rawValue, error.message)
-        response.results = (request.users ?? []).map { result($0.name, error) }
-        return response
+    private static func response(to request: Request, _ error: MetadataError) -> Response {
+        Response(
+            errorCode: error.code.rawValue, errorMessage: error.message,
+            results: (request.users ?? []).map { result($0.name, error) })
     }
 }

@@ -14,13 +14,11 @@ struct ExpireDelegationTokenHandler: AnyBrokerHandler {
     /// ACLs do not apply. The controller checks that the sender is the owner or a renewer.
     static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
-        -> ExpireDelegationTokenResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(error, expiresAtMs: TokenService.noTime)
     }
 
-    func handle(_ request: Request, _ reply: Reply<ExpireDelegationTokenResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         // Unlike in Kafka, a super user can revoke any token, such as that of a deleted user.
         let revokes =
             request.expiryTimePeriodMs < 0
@@ -34,9 +32,7 @@ struct ExpireDelegationTokenHandler: AnyBrokerHandler {
         }
     }
 
-    private static func response(_ error: ErrorCode, expiresAtMs: Int64) -> ExpireDelegationTokenResponse {
-        var response = ExpireDelegationTokenResponse()
-        (response.errorCode, response.expiryTimestampMs) = (error.rawValue, expiresAtMs)
-        return response
+    private static func response(_ error: ErrorCode, expiresAtMs: Int64) -> Response {
+        Response(errorCode: error.rawValue, expiryTimestampMs: expiresAtMs)
     }
 }

@@ -13,13 +13,11 @@ struct RenewDelegationTokenHandler: AnyBrokerHandler {
     /// ACLs do not apply. The controller checks that the sender is the owner or a renewer.
     static func accesses(of request: Request, version: Int16) -> [Access] { [] }
 
-    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
-        -> RenewDelegationTokenResponse
-    {
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         response(error, expiresAtMs: TokenService.noTime)
     }
 
-    func handle(_ request: Request, _ reply: Reply<RenewDelegationTokenResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         tokens.changeExpiry(ofToken: request.hmac, for: reply.context, "renew") { id, principal in
             .renewToken(id: id, by: principal, periodMs: request.renewPeriodMs)
         } completion: {
@@ -27,9 +25,7 @@ struct RenewDelegationTokenHandler: AnyBrokerHandler {
         }
     }
 
-    private static func response(_ error: ErrorCode, expiresAtMs: Int64) -> RenewDelegationTokenResponse {
-        var response = RenewDelegationTokenResponse()
-        (response.errorCode, response.expiryTimestampMs) = (error.rawValue, expiresAtMs)
-        return response
+    private static func response(_ error: ErrorCode, expiresAtMs: Int64) -> Response {
+        Response(errorCode: error.rawValue, expiryTimestampMs: expiresAtMs)
     }
 }

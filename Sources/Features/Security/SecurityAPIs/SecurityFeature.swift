@@ -1,6 +1,7 @@
 package import BrokerCore
 package import BrokerRuntime
 package import Configuration
+import SecurityConfiguration
 
 /// The APIs for ACLs, quotas, users and delegation tokens.
 package struct SecurityFeature: Feature {

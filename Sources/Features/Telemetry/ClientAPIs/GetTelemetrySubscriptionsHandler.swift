@@ -22,12 +22,11 @@ struct GetTelemetrySubscriptionsHandler: AnyBrokerHandler {
         let error = session.instance.acceptSubscriptionRequest(at: loop.now)
         guard error == .none else { return reply.fail(error) }
         let requested = session.instance.requested
-        var response = GetTelemetrySubscriptionsResponse()
-        (response.clientInstanceId, response.subscriptionId) = (id, requested.subscriptionID(for: id))
-        response.requestedMetrics = requested.prefixesForClient
-        response.pushIntervalMs = requested.intervalMs
-        response.acceptedCompressionTypes = [Codec.zstd, .lz4, .gzip, .snappy].map { Int8($0.rawValue) }
-        response.telemetryMaxBytes = Int32(clamping: sessions.bytesMax)
+        var response = GetTelemetrySubscriptionsResponse(
+            clientInstanceId: id, subscriptionId: requested.subscriptionID(for: id),
+            acceptedCompressionTypes: [Codec.zstd, .lz4, .gzip, .snappy].map { Int8($0.rawValue) },
+            pushIntervalMs: requested.intervalMs, telemetryMaxBytes: Int32(clamping: sessions.bytesMax),
+            requestedMetrics: requested.prefixesForClient)
         // Prometheus' counters are cumulative.
         response.deltaTemporality = false
         reply.send(response)

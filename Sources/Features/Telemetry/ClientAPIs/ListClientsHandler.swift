@@ -7,14 +7,9 @@ import Telemetry
 import Vocabulary
 
 /// ListClients (9008, Needletail's own): the clients that are connected to one broker. Each loop lists its own.
-final class ListClientsHandler: APIHandler {
-    private let loop: LoopEnvironment
-    private let connections: ClientConnections
-
-    init(loop: LoopEnvironment, connections: ClientConnections) {
-        self.loop = loop
-        self.connections = connections
-    }
+struct ListClientsHandler: APIHandler {
+    let loop: LoopEnvironment
+    let connections: ClientConnections
 
     static func accesses(of request: ListClientsRequest, version: Int16) -> [Access] {
         [Access(.describe, .cluster)]
@@ -56,14 +51,13 @@ final class ListClientsHandler: APIHandler {
 
     private func describe(_ connection: BrokerConnection) -> ListClientsResponse.ListedClient {
         let (usage, origin) = (connection.usage, connection.client.origin)
-        var client = ListClientsResponse.ListedClient()
-        client.principal = String(decoding: origin.principal.name.text.utf8.prefix(1024), as: UTF8.self)
-        (client.clientId, client.host) = (ClientList.shortened(connection.clientID), origin.address)
-        (client.softwareName, client.softwareVersion) = (usage.softwareName, usage.softwareVersion)
-        (client.connections, client.connectedMs) = (1, loop.now.milliseconds(since: usage.openedAt))
-        (client.requests, client.errors) = (Int64(usage.requests), Int64(usage.errors))
-        (client.requestBytes, client.responseBytes) = (Int64(usage.requestBytes), Int64(usage.responseBytes))
-        client.throttledMs = usage.throttledNanoseconds / 1_000_000
+        var client = ListClientsResponse.ListedClient(
+            principal: String(decoding: origin.principal.name.text.utf8.prefix(1024), as: UTF8.self),
+            clientId: ClientList.shortened(connection.clientID), host: origin.address,
+            softwareName: usage.softwareName, softwareVersion: usage.softwareVersion, connections: 1,
+            connectedMs: loop.now.milliseconds(since: usage.openedAt), requests: Int64(usage.requests),
+            requestBytes: Int64(usage.requestBytes), responseBytes: Int64(usage.responseBytes),
+            errors: Int64(usage.errors), throttledMs: usage.throttledNanoseconds / 1_000_000)
         if let (code, time) = usage.lastError {
             (client.lastError, client.lastErrorAgeMs) = (
                 Int32(code.rawValue), loop.now.milliseconds(since: time)

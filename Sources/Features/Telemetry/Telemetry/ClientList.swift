@@ -66,9 +66,8 @@ package struct ClientList {
 
     /// Keeps the clients with the most traffic.
     package func response(clientsMax: Int) -> ListClientsResponse {
-        var response = ListClientsResponse()
         let clients = entries.map(\.client).sorted { $0.bytes > $1.bytes }
-        response.clients = Array(clients.prefix(clientsMax))
+        var response = ListClientsResponse(clients: Array(clients.prefix(clientsMax)))
         response.omittedConnections = clients.dropFirst(clientsMax).reduce(omittedConnections) {
             $0 &+ $1.connections
         }

@@ -43,8 +43,7 @@ package struct RestorePoints {
     func read(_ point: Point, _ fill: (inout ReadRestorePointRequest) -> Void) throws
         -> ReadRestorePointResponse
     {
-        var request = ReadRestorePointRequest()
-        (request.url, request.history, request.point) = (url, point.history, point.name)
+        var request = ReadRestorePointRequest(url: url, history: point.history, point: point.name)
         fill(&request)
         // The connection may wait for many minutes, but an object can be refused permanently.
         let limit = connection.currentTime.adding(milliseconds: 30_000)
@@ -68,8 +67,7 @@ package struct RestorePoints {
     }
 
     private func describe(_ fill: (inout DescribeRestorePointsRequest) -> Void) throws -> [Point] {
-        var request = DescribeRestorePointsRequest()
-        (request.url, request.history) = (url, history)
+        var request = DescribeRestorePointsRequest(url: url, history: history)
         fill(&request)
         let response = try connection.call(request, to: .any)
         try ClientError.check(response.errorCode, response.errorMessage)

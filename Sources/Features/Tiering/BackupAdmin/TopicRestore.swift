@@ -258,14 +258,10 @@ package struct TopicRestore {
     }
 
     private func append(_ run: MirrorRun, to place: TopicPartition) throws {
-        var (request, topic, data) = (
-            ProduceRequest(), ProduceRequest.TopicProduceData(), ProduceRequest.PartitionProduceData()
-        )
-        (data.index, data.records) = (place.partition, run.bytes)
-        (topic.name, topic.partitionData) = (target, [data])
-        (request.acks, request.timeoutMs, request.topicData) = (
-            -1, Int32(clamping: connection.retryMs / 2), [topic]
-        )
+        let data = ProduceRequest.PartitionProduceData(index: place.partition, records: run.bytes)
+        let topic = ProduceRequest.TopicProduceData(name: target, partitionData: [data])
+        let request = ProduceRequest(
+            acks: -1, timeoutMs: Int32(clamping: connection.retryMs / 2), topicData: [topic])
         let response = try connection.call(
             request, to: .broker(try leader(of: place)), versionMin: 3, versionMax: 12)
         guard let result = response.responses.first?.partitionResponses.first else {

@@ -1,3 +1,5 @@
+import Configuration
+import CoreProperties
 import HashTreeCollections
 package import Metadata
 package import Ports
@@ -93,8 +95,13 @@ package struct BucketCatchUp {
         let topics = old.topicsByName.filter { new.topic($0.id) != nil }.map { ConfigResource.topic($0.name) }
         return ([.brokerDefault] + topics).flatMap { resource -> [MetadataRecord] in
             let (before, after) = (old.config(resource), new.config(resource))
+            let protection = TopicProperties.deletionProtection.name
             return Set(before.keys).union(after.keys).sorted().filter {
-                $0.split(separator: ".").contains {
+                // A recovery can add protection from deletion, and never lifts it.
+                if $0 == protection {
+                    return old.metadataVersion >= .balancing && after[$0]?.lowercased() == "true"
+                }
+                return $0.split(separator: ".").contains {
                     $0 == "retention" || $0 == "cleanup" || $0 == "compaction"
                 }
                     && before[$0] != after[$0]

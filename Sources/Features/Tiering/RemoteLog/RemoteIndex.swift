@@ -83,9 +83,18 @@ package struct RemoteIndex {
         return states
     }
 
-    /// In which leader epoch the record at `offset` was written.
-    package func epoch(at offset: Offset) throws(RemoteError) -> LeaderEpoch? {
-        try root().epochs.last { $0.start <= offset }?.epoch
+    /// Where each leader epoch begins.
+    package func epochs() throws(RemoteError) -> [(epoch: LeaderEpoch, start: Offset)] { try root().epochs }
+
+    /// The end of the last record that has the same leader epoch in a local log. Nil if none from `start` on has.
+    package func commonEnd(with local: LogHistory, from start: Offset) throws(RemoteError) -> Offset? {
+        var next = pointer.end
+        for entry in try root().epochs.reversed() {
+            let end = min(next, local.endOffset(of: entry.epoch)?.offset ?? 0)
+            if end > max(start, entry.start), local.epoch(at: end + -1) == entry.epoch { return end }
+            next = entry.start
+        }
+        return nil
     }
 
     /// Where a leader epoch ended (KIP-279). Nil if no later one is uploaded.
@@ -112,6 +121,20 @@ package struct RemoteIndex {
             left -= extent.byteCount
             return true
         }
+    }
+
+    /// The first segment that a retention by time and size keeps, and the bytes of the segments before it.
+    package func firstRetained(times: ClosedRange<Int64>, excess: Int64) throws(RemoteError)
+        -> (start: Offset, end: Offset, bytesBefore: Int64)
+    {
+        var (firstEnd, bytes): (Offset, Int64) = (pointer.end, 0)
+        let start = try end { extent in
+            firstEnd = extent.end
+            guard !times.contains(extent.time) || bytes + extent.byteCount <= excess else { return false }
+            bytes += extent.byteCount
+            return true
+        }
+        return (start, firstEnd, bytes)
     }
 
     private func end(while takes: (Extent) -> Bool) throws(RemoteError) -> Offset {

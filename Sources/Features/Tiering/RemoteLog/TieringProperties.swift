@@ -1,4 +1,5 @@
 package import Configuration
+import StoreConfiguration
 
 /// The properties of tiered storage (KIP-405) that the controller and the local log do not read.
 package enum TieringProperties {
@@ -42,36 +43,13 @@ package enum TieringProperties {
         "remote.copy.lag.bytes", -1, in: .atLeast(-1), of: .topic, from: ["log.remote.copy.lag.bytes"],
         "Bytes that must follow a closed segment before it is uploaded.")
 
-    package static let all: [ConfigDefinition] = .init(settings: applied, withoutEffect: ignored)
+    package static let all: [ConfigDefinition] = .init(
+        settings: applied + S3Properties.all, withoutEffect: ignored)
 
     private static let applied: [any AnySetting] = [
         taskIntervalMs, uploadIntervalMs, cacheBytes, restoreLeaseMs, restoreRetentionMs,
         skipsUploaded, fetchMaxWaitMs, listOffsetsRequestTimeoutMs, copyMaxBytesPerSecond,
         fetchMaxBytesPerSecond,
-        Setting<String?>(
-            "remote.storage.s3.endpoint", nil,
-            "The http:// or https:// address of an S3 server other than AWS. Needletail only."),
-        Setting<String?>(
-            "remote.storage.s3.region", nil,
-            "The bucket's region. Default: from the AWS environment, or us-east-1. Needletail only."),
-        Setting<String?>(
-            "remote.storage.s3.ca.location", nil,
-            "A PEM file with the authorities to trust for the S3 server. Needletail only."),
-        Setting<String?>(
-            "remote.storage.s3.addressing.style", nil,
-            "path, or virtual to put the bucket in the host name. Default: from the AWS profile, or virtual only for AWS. Needletail only."
-        ),
-        Setting<String?>(
-            "remote.storage.s3.proxy", nil, as: .password,
-            "An HTTP proxy as http://user:password@host:port, or environment to use HTTPS_PROXY, HTTP_PROXY and NO_PROXY. Needletail only."
-        ),
-        Setting<String?>(
-            "remote.storage.s3.encryption", nil,
-            "Server-side encryption to request for each object: AES256, aws:kms or aws:kms:dsse. Needletail only."
-        ),
-        Setting<String?>(
-            "remote.storage.s3.kms.key.id", nil,
-            "The KMS key for server-side encryption. Default: the account's key for S3. Needletail only."),
     ]
 
     private static let ignored: [any AnySetting] = [

@@ -9,14 +9,27 @@ import RemoteReads
 package import Replicas
 import Vocabulary
 
-/// Runs a `LogBackfill` for each replica of a topic with `remote.storage.download`, one for each log directory at a time.
+/// Runs a `LogBackfill` for each replica that lacks records within its local retention, or any with
+/// `remote.storage.download`. Each log directory has one at a time.
 package final class LogBackfiller {
+    /// What decides which records a replica should have.
+    private struct Goal: Equatable {
+        let tiering: LogConfig.Tiering
+        let floor: Offset
+    }
+
     private final class Job {
         let backfill: LogBackfill
+        let goal: Goal
+        let epoch: LeaderEpoch
         var isRunning: Bool = false
+        /// Since the download first reached `position`.
         var failures: Int = 0
+        var position: Offset = 0
 
-        init(_ backfill: LogBackfill) { self.backfill = backfill }
+        init(_ backfill: LogBackfill, for goal: Goal) {
+            (self.backfill, self.goal, epoch) = (backfill, goal, backfill.partition.leaderEpoch)
+        }
     }
 
     /// After that many, the other partitions of the directory have their turn.
@@ -25,57 +38,81 @@ package final class LogBackfiller {
     private let loop: ControlEnvironment
     private let topics: HostedTopics
     private let disks: DiskMonitor
+    private let storage: StorageVerifier
     private var jobs: [Job] = []
     private var waiting: ArraySlice<Partition> = []
-    private var lastFailure: (partition: Partition, reason: String)?
+    /// An automatic download runs once in a leader epoch, so that it cannot alternate with eviction.
+    private var ended: [TopicIDPartition: Job] = [:]
+    private var problems: [TopicIDPartition: String] = [:]
     private var failureLine: RepeatedLine = RepeatedLine()
+    private var versionLine: RepeatedLine = RepeatedLine()
 
-    package init(loop: ControlEnvironment, topics: HostedTopics, disks: DiskMonitor) {
-        (self.loop, self.topics, self.disks) = (loop, topics, disks)
+    package init(loop: ControlEnvironment, topics: HostedTopics, disks: DiskMonitor, storage: StorageVerifier)
+    {
+        (self.loop, self.topics, self.disks, self.storage) = (loop, topics, disks, storage)
     }
 
-    package var problem: String? {
-        lastFailure.flatMap { isWanted($0.partition) ? "\($0.partition.id): \($0.reason)" : nil }
-    }
+    package var problem: String? { problems.values.min() }
 
-    /// - Parameter partitions: all whose topic has the config.
+    /// - Parameter partitions: all whose topic is tiered.
     package func check(_ partitions: [Partition]) {
-        if waiting.isEmpty { waiting = partitions[...] }
+        let partitions = partitions.filter { goal(of: $0) != nil }
+        guard loop.remoteSettings.retainsPoints else { return warnOfVersion(partitions) }
+        let keys = Set(partitions.map(\.key))
+        ended = ended.filter {
+            goal(of: $1.backfill.partition) == $1.goal && $1.backfill.partition.leaderEpoch == $1.epoch
+        }
+        problems = problems.filter { keys.contains($0.key) }
+        if waiting.isEmpty { waiting = partitions.filter { ended[$0.key] == nil }[...] }
         for job in jobs where !job.isRunning { run(job) }
         startWaiting()
     }
 
-    /// A replica that is out of sync may have to give up its log.
-    private func isWanted(_ partition: Partition) -> Bool {
-        guard topics[partition.topicID]?.config.log.tiering?.downloads == true,
+    private func warnOfVersion(_ partitions: [Partition]) {
+        let incomplete = partitions.filter { topics[$0.topicID]?.config.log.evictsUploadedRecords == false }
+        guard let first = incomplete.first, versionLine.occurred(at: loop.now) != nil else { return }
+        loop.log(
+            .warning,
+            "A replica has older records only in the bucket, and cannot download them at this metadata.version. Run 'needletail cluster upgrade --finalize'.",
+            first.id.logFields + [("partitions", "\(incomplete.count)")])
+    }
+
+    /// Nil if there is nothing to download. A replica that is out of sync may have to give up its log.
+    private func goal(of partition: Partition) -> Goal? {
+        guard let log = partition.tier.log, log.manifest?.isBackup == false,
+            let start = partition.reader?.startOffset, start > log.start, !partition.tier.isRestoring,
+            let config = topics[partition.topicID]?.config.log, let tiering = config.tiering,
             loop.schedule.partition(partition.key) === partition,
-            let log = partition.tier.log, log.manifest?.isBackup == false, let reader = partition.reader
-        else { return false }
-        return reader.startOffset > log.start && !partition.tier.isRestoring
-            && loop.image.partitions[partition.key]?.isr.contains(loop.nodeID) == true
+            loop.image.partitions[partition.key]?.isr.contains(loop.nodeID) == true
+        else { return nil }
+        if tiering.downloads { return Goal(tiering: tiering, floor: 0) }
+        // A drill leaves the original's records in the bucket. A topic without uploads cannot have a local retention.
+        let floor = loop.image.remote.sources.allSatisfy(\.isOwned) ? 0 : log.restoredEnd
+        guard start > floor, config.isTiered, tiering.uploads,
+            !config.evictsUploadedRecords || !loop.remoteSettings.skipsUploaded,
+            !Canary.skipsRetainedRecords.isChosen
+        else { return nil }
+        return Goal(tiering: tiering, floor: floor)
     }
 
     private func startWaiting() {
-        for partition in exchange(&waiting, with: []) where isWanted(partition) {
+        for partition in exchange(&waiting, with: []) {
             if let busy = jobs.first(where: { $0.backfill.partition.disk === partition.disk }) {
                 if busy.backfill.partition !== partition { waiting.append(partition) }
                 continue
             }
-            let remoteBytes =
-                (partition.tier.log?.manifest?.byteCount ?? 0) + partition.tier.lagBytes
-                - (partition.reader?.byteCount ?? 0)
-            guard partition.disk.available - remoteBytes > loop.broker.config.diskMinFreeBytes else {
-                report(partition, "\(partition.disk.disk.name) lacks the space for \(remoteBytes) bytes")
-                continue
-            }
-            jobs.append(Job(LogBackfill(partition, now: loop.turn.now.timestamp)))
+            guard ended[partition.key] == nil, let goal = goal(of: partition) else { continue }
+            let backfill = LogBackfill(
+                partition, from: goal.floor, freeBytesMin: loop.broker.config.diskMinFreeBytes,
+                now: loop.turn.now.timestamp)
+            jobs.append(Job(backfill, for: goal))
             run(jobs[jobs.count - 1])
         }
     }
 
     private func run(_ job: Job) {
         let (backfill, partition) = (job.backfill, job.backfill.partition)
-        let goesOn = isWanted(partition) && job.failures < Self.failuresMax
+        let goesOn = goal(of: partition) == job.goal && job.failures < Self.failuresMax
         job.isRunning = true
         loop.remote.run(
             in: .maintenance(partition.disk),
@@ -90,21 +127,29 @@ package final class LogBackfiller {
             case .success(let loops):
                 loop.wake(loops, for: partition)
                 jobs.removeAll { $0 === job }
-                if goesOn {
+                if goesOn { problems[partition.key] = nil }
+                if goesOn, !job.goal.tiering.downloads { ended[partition.key] = job }
+                if goesOn, backfill.isNeeded {
+                    storage.outdateSnapshots()
                     loop.log(
                         .info, "Downloaded the records that only the bucket had.", partition.id.logFields)
                 }
                 startWaiting()
             case .failure(let error):
+                if backfill.position > job.position { (job.failures, job.position) = (0, backfill.position) }
                 job.failures += 1
                 if case .local(.disk(let cause)) = error { disks.failed(partition.disk, cause) }
-                if job.failures > 1 { report(partition, "\(error)") }
+                if job.failures > 1, backfill.isNeeded { report(partition, "\(error)") }
+                // Each attempt would download everything before the damaged object again.
+                if error.isDataLoss, backfill.isNeeded, !job.goal.tiering.downloads {
+                    ended[partition.key] = job
+                }
             }
         }
     }
 
     private func report(_ partition: Partition, _ reason: String) {
-        lastFailure = (partition, reason)
+        problems[partition.key] = "\(partition.id): \(reason)"
         guard failureLine.occurred(at: loop.now) != nil else { return }
         loop.log(
             .warning, "Cannot download the records that only the bucket has.",

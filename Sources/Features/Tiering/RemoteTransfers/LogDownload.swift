@@ -7,7 +7,7 @@ import RemoteLog
 import Vocabulary
 
 /// Rebuilds an elected replica's log from the bucket: all of a compacted log, and of a tiered one the records after
-/// its stable end. A tiered log that is only behind is continued. Every replica gets the same batches.
+/// its stable end. A tiered log that has some of its records is continued. Every replica gets the same batches.
 /// Runs in the work pool.
 final class LogDownload {
     private static let stepBytes: Int = 1 << 20
@@ -22,6 +22,7 @@ final class LogDownload {
     private var verifiedEnd: Offset = 0
     /// An object after the end of the old log is missing or corrupt, so that log cannot be continued.
     private var hasGap: Bool = false
+    private var unsaved: (offsets: Range<Offset>, reason: LogError)?
 
     init(_ partition: Partition, epoch: LeaderEpoch, from log: RemoteLogState, now: Timestamp) {
         (self.partition, self.epoch, self.log, self.now) = (partition, epoch, log, now)
@@ -31,6 +32,7 @@ final class LogDownload {
         guard let manifest = log.manifest else {
             // Tiering was turned off during the wait, so the local log is all that there is.
             if partition.logEnd >= log.requiredEnd { return }
+            try saveAndTruncate(to: max(partition.reader?.startOffset ?? 0, log.start))
             return try begin(after: ProducerTracker(at: log.requiredEnd), compactedEnd: nil)
         }
         do { try step(manifest, objects) } catch {
@@ -41,17 +43,44 @@ final class LogDownload {
         }
     }
 
-    /// Nil unless the old log ends with the bucket's records. Then it stays, because the bucket may be lost later.
-    private func continuableEnd(_ manifest: RemoteLogState.Manifest, _ index: RemoteIndex) throws(RemoteError)
+    /// Truncates the old log to the records that match the bucket. They stay, because that may be lost later.
+    /// - Returns: nil if the log must be replaced.
+    private func keepMatchingRecords(_ manifest: RemoteLogState.Manifest, _ index: RemoteIndex)
+        throws(RemoteError)
         -> Offset?
     {
-        guard !manifest.isBackup, let reader = partition.reader, case let end = reader.endOffset,
-            max(reader.startOffset, log.start) < end, end < manifest.end,
-            let lastEpoch = reader.history.epoch(at: end + -1), try lastEpoch == index.epoch(at: end + -1)
-        else { return nil }
+        guard !manifest.isBackup, let reader = partition.reader else { return nil }
+        let start = max(reader.startOffset, log.start)
+        guard let end = try index.commonEnd(with: reader.history, from: start), end < manifest.end else {
+            return nil
+        }
         // With a local retention, the missing records may not fit on the disk.
         let evicts = (try? partition.tier.firstSegment())?.1.evictsUploadedRecords ?? true
-        return evicts && log.evictableEnd - end > end - reader.startOffset ? nil : end
+        if evicts, log.evictableEnd - end > end - reader.startOffset { return nil }
+        try saveAndTruncate(to: end)
+        return partition.logEnd
+    }
+
+    /// Before the old log is replaced, saves the records in whose place the bucket has others.
+    private func saveDivergedRecords(_ manifest: RemoteLogState.Manifest, _ index: RemoteIndex)
+        throws(RemoteError)
+    {
+        guard let reader = partition.reader else { return }
+        let start = max(reader.startOffset, log.start)
+        guard start < reader.endOffset else { return }
+        let end = try index.commonEnd(with: reader.history, from: start) ?? start
+        if end < manifest.end { try saveAndTruncate(to: end) }
+    }
+
+    private func saveAndTruncate(to end: Offset) throws(RemoteError) {
+        guard end < partition.logEnd else { return }
+        let offsets = end..<partition.logEnd
+        do {
+            let failure = try partition.tier.saveAndTruncate(to: end, mustSave: hasGap, in: epoch, now: now)
+            if let failure { unsaved = (offsets, failure) }
+        } catch {
+            throw Self.error(error)
+        }
     }
 
     private func step(_ manifest: RemoteLogState.Manifest, _ objects: RemoteObjects) throws(RemoteError) {
@@ -59,7 +88,7 @@ final class LogDownload {
         if hasGap { objects.cacheScope = UInt64(truncatingIfNeeded: now.milliseconds) }
         let index = RemoteIndex(partition.key, manifest, objects)
         if producers.isEmpty { producers = try index.producers() }
-        if next == nil, !hasGap { next = try continuableEnd(manifest, index) }
+        if next == nil, !hasGap { next = try keepMatchingRecords(manifest, index) }
         let from = next ?? log.evictableEnd
         // An old log goes only if all its replacement can be read.
         if next == nil, verifiedEnd < manifest.end, partition.reader?.byteCount ?? 0 > 0 {
@@ -71,6 +100,11 @@ final class LogDownload {
         }
         let found = try RemoteReader(index, bound: manifest.end).batches(from: from, maxBytes: Self.stepBytes)
         if next == nil {
+            // After a gap, the bucket may have lost the matching records too.
+            if hasGap, let start = partition.reader?.startOffset {
+                try saveAndTruncate(to: max(start, log.start))
+            }
+            try saveDivergedRecords(manifest, index)
             try begin(
                 after: producers[0].offset == from ? producers[0] : ProducerTracker(at: from),
                 compactedEnd: manifest.isBackup ? manifest.end : nil)
@@ -84,6 +118,9 @@ final class LogDownload {
         objects.unpinAll()
         throw .pending
     }
+
+    /// The diverged records that were truncated without a copy since the last call.
+    func takeUnsaved() -> (offsets: Range<Offset>, reason: LogError)? { unsaved.take() }
 
     /// Where the transactions begin whose markers the bucket lacks, and that no restore has aborted.
     var undecidedTransactions: [Offset] {

@@ -82,6 +82,11 @@ package final class LogDownloader {
             runningCount += 1
             loop.remote.run(job.download!.progress.run) { [unowned self, job] result in
                 runningCount -= 1
+                if let (offsets, reason) = job.download?.progress.takeUnsaved() {
+                    loop.log(
+                        .error, "Truncated possibly committed records to match the object store.",
+                        partition.id.logFields + [("offsets", "\(offsets)"), ("not.saved", "\(reason)")])
+                }
                 if case .failure(let error) = result { retry(job, after: error) } else { finish(job) }
                 startDownloads()
             }
@@ -96,15 +101,6 @@ package final class LogDownloader {
                 .warning,
                 "Downloaded transactions may have lost their markers, and a later commit would include them. If so, stop their producers, run 'needletail transaction abort --start-offset', and produce again those that had committed.",
                 job.partition.id.logFields + [("offsets", "\(offsets)")])
-        }
-        if let log = job.partition.tier.log, log.manifest?.isBackup == false,
-            let start = job.partition.reader?.startOffset, start > max(log.start, log.restoredEnd),
-            !loop.configs.config(of: job.partition.id.topic, in: loop.image).log.evictsUploadedRecords
-        {
-            loop.log(
-                .warning,
-                "The new leader has older records only in the bucket, and would lose them with it. Set remote.storage.download=true on the topic to download them.",
-                job.partition.id.logFields + [("local.log.start.offset", "\(start)")])
         }
         job.partition.tier.endRestore(in: job.epoch)
         if let state = loop.image.partitions[job.partition.key] { roles.assign(state, to: job.partition) }

@@ -187,8 +187,12 @@ package final class LogUploader {
         let isRewritten = manifest?.isBackup == true && entry.compared.cuts != reader.cutCount
         let from = max(isRewritten ? 0 : manifest?.end ?? 0, reader.startOffset)
         return from < end
-            && reader.byteCount(from: from, bound: end) > Self.backlogSegments
-                * loop.remote.storage.sizes.segmentBytes
+            && reader.byteCount(from: from, bound: end) > Self.backlogSegments * segmentBytes
+    }
+
+    /// A segment uses at most a second of the rate limit.
+    private var segmentBytes: Int {
+        min(loop.remote.storage.sizes.segmentBytes, Int(loop.remoteSettings.copyBytesPerSecond))
     }
 
     private func startUploads() {
@@ -232,7 +236,7 @@ package final class LogUploader {
             let history = loop.image.history, let config = topics[partition.topicID]?.config.log
         else { return nil }
         var sizes = loop.remote.storage.sizes
-        sizes.segmentBytes = min(sizes.segmentBytes, Int(loop.remoteSettings.copyBytesPerSecond))
+        sizes.segmentBytes = segmentBytes
         sizes.blockBytes = min(sizes.blockBytes, sizes.segmentBytes)
         if !loop.remoteSettings.retainsPoints { sizes.chunkBytes = nil }
         let isBackup = previous.manifest?.isBackup ?? config.cleanupCompact

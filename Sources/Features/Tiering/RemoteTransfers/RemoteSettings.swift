@@ -16,6 +16,7 @@ package struct RemoteSettings {
     package let retainsPoints: Bool
     package let pointRetentionMs: Int64
     package let copyBytesPerSecond: Int64
+    let skipsUploaded: Bool
 
     init(_ configs: EffectiveConfigs) {
         // Leaves room for arithmetic.
@@ -31,6 +32,7 @@ package struct RemoteSettings {
         pointRetentionMs =
             retainsPoints ? min(configs[TieringProperties.restoreRetentionMs], 1 << 50) : 0
         copyBytesPerSecond = configs[TieringProperties.copyMaxBytesPerSecond]
+        skipsUploaded = configs[TieringProperties.skipsUploaded]
     }
 
     package func backoffMs(afterFailures count: Int) -> Int64 {

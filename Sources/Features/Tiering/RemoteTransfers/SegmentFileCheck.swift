@@ -47,15 +47,28 @@ package final class SegmentFileCheck {
     }
 
     private let loop: ControlEnvironment
+    private let storage: StorageVerifier
+    /// The replicas that were complete when the storage epoch was last asked to advance.
+    private var complete: Set<TopicIDPartition> = []
     private var findings: [TopicIDPartition: Finding] = [:]
     private var scans: [TopicIDPartition: GapScan] = [:]
     private var running: Set<TopicIDPartition> = []
     package private(set) var problem: String?
 
-    package init(loop: ControlEnvironment) { self.loop = loop }
+    package init(loop: ControlEnvironment, storage: StorageVerifier) {
+        (self.loop, self.storage) = (loop, storage)
+    }
 
+    /// A replica with nothing left to download passes only once a rollback to its shorter log would be noticed.
     package func hasPassed(_ partition: Partition) -> Bool {
-        !applies(to: partition) || findings[partition.key] == .intact
+        guard applies(to: partition) else { return true }
+        let isIntact = findings[partition.key] == .intact
+        guard isIntact, partition.tier.evictedCount == 0, !isSole(partition) else {
+            complete.remove(partition.key)
+            return isIntact
+        }
+        if complete.insert(partition.key).inserted { storage.outdateSnapshots() }
+        return storage.areSnapshotsOutdated
     }
 
     private func applies(to partition: Partition) -> Bool {
@@ -73,6 +86,7 @@ package final class SegmentFileCheck {
         let keys = Set(partitions.map(\.key))
         (findings, problem) = (findings.filter { keys.contains($0.key) }, nil)
         scans = scans.filter { keys.contains($0.key) }
+        complete.formIntersection(keys)
         for partition in partitions where applies(to: partition) {
             switch findings[partition.key] {
             case .missingFile:

@@ -27,6 +27,7 @@ package final class UploadSkipper: RecordSkipper {
 
     /// An in-sync replica keeps its log unless the leader has none of it.
     func shouldSkip(_ partition: Partition, leaderStart: Offset, isInSync: @autoclosure () -> Bool) -> Bool {
+        warnIfShorter(partition, than: leaderStart)
         guard let reader = partition.reader, case let end = reader.endOffset,
             end <= max(leaderStart, reader.startOffset), partition.tier.isTiered
         else { return false }
@@ -36,9 +37,37 @@ package final class UploadSkipper: RecordSkipper {
             return max(leaderStart, skipsAll ? log.evictableEnd : 0) > log.start
                 && attempts[partition.key] != .some(end)
         }
+        if attempts[partition.key] != .some(end), mayHaveDiverged(partition, before: leaderStart), !isInSync()
+        {
+            return true
+        }
         return skipsAll && log.evictableEnd > log.start && log.evictableEnd >= end
             && attempts[partition.key] == nil
             && !isInSync() && !partition.tier.matchesUploads
+    }
+
+    /// Other returning replicas copy the log again. An eligible leader may have the only other copy, and keeps it.
+    /// From `MetadataVersion.balancing` on, the storage epoch keeps such a replica from being eligible.
+    private func warnIfShorter(_ partition: Partition, than leaderStart: Offset) {
+        guard let start = partition.reader?.startOffset, leaderStart < start,
+            loop.metadataVersion < .balancing,
+            partition.position()?.needsStartCheck == true,
+            loop.topology.image.partitions[partition.key]?.eligibleLeaders.contains(loop.nodeID) == true
+        else { return }
+        loop.turn.log(
+            .warning,
+            "A replica lacks older records, and would delete them everywhere as the leader. Unless they have expired, reassign the partition away from this broker, and back.",
+            partition.id.logFields + [("offsets", "\(leaderStart..<start)")])
+    }
+
+    /// The leader cannot check a log that ends where its own starts. Moving the start would only hide diverged records
+    /// in the first segment, and a `LogBackfill` would later serve them in place of the uploaded ones.
+    private func mayHaveDiverged(_ partition: Partition, before leaderStart: Offset) -> Bool {
+        guard partition.logEnd == leaderStart, let log = partition.tier.log, log.manifest != nil,
+            leaderStart > log.start
+        else { return false }
+        partition.tier.noteLeaderStart(leaderStart)
+        return partition.position()?.startOffset ?? leaderStart < leaderStart
     }
 
     /// If the bucket is then lost or given up, and this replica leads, the others lose the records that it has skipped.
@@ -49,35 +78,75 @@ package final class UploadSkipper: RecordSkipper {
     }
 
     /// - Parameter completion: receives nil if the bucket does not help.
-    func load(for partition: Partition, leaderStart: Offset, completion: @escaping (ProducerTracker?) -> Void)
-    {
+    func load(
+        for partition: Partition, leaderStart: Offset, completion: @escaping (Partition.Adjustment?) -> Void
+    ) {
         var completion = Optional(completion)
-        let finish = { [unowned self] (result: Result<ProducerTracker, RemoteError>) in
+        let isUnverified = mayHaveDiverged(partition, before: leaderStart)
+        let finish = { [unowned self] (result: Result<Partition.Adjustment?, RemoteError>) in
             guard let completion = completion.take() else { return }
-            let producers = try? result.get()
-            attempts[partition.key] = .some(producers == nil ? partition.logEnd : nil)
+            var adjustment = try? result.get()
+            attempts[partition.key] = .some(adjustment == nil ? partition.logEnd : nil)
             if case .failure(let error) = result, let count = failureLine.occurred(at: loop.now) {
                 loop.turn.log(
                     .warning,
                     "Cannot load producer state from the object store; the follower copies its leader's local log, and cannot detect retries of earlier batches.",
                     partition.id.logFields + [("reason", "\(error)"), ("partitions", "\(count)")])
             }
-            completion(producers)
+            if case .failure = result, isUnverified {
+                adjustment = .resume(after: ProducerTracker(at: leaderStart))
+            }
+            // Without the bucket, any record may have diverged.
+            if case .failure = result, let (first, history, isUnclean) = recordsBeforeElection(in: partition),
+                isUnclean, first < history.endOffset
+            {
+                adjustment = .truncate(to: first, epoch: .unknown)
+            }
+            completion(adjustment)
         }
         let deadline = loop.now.adding(milliseconds: Self.waitMaxMs)
         loop.timers.schedule(at: deadline) { finish(.failure(.pending)) }
         read(partition, from: leaderStart, until: deadline, finish)
     }
 
+    /// Nil unless an election in this replica's absence may have given up acknowledged records of its log.
+    private func recordsBeforeElection(in partition: Partition) -> (
+        first: Offset, history: LogHistory, isUnclean: Bool
+    )? {
+        guard let reader = partition.reader, let latest = reader.history.latestEpoch,
+            let state = loop.topology.image.partitions[partition.key],
+            latest < max(state.uncleanEpoch ?? .unknown, state.unverifiedEpoch ?? .unknown)
+        else { return nil }
+        return (
+            max(reader.startOffset, partition.tier.log?.start ?? 0), reader.history,
+            latest < state.uncleanEpoch ?? .unknown
+        )
+    }
+
     private func read(
         _ partition: Partition, from leaderStart: Offset, until deadline: Instant,
-        _ finish: @escaping (Result<ProducerTracker, RemoteError>) -> Void
+        _ finish: @escaping (Result<Partition.Adjustment?, RemoteError>) -> Void
     ) {
         if let manifest = partition.tier.log?.manifest, manifest.stableEnd >= leaderStart {
             let start = skipsAllUploaded(partition) ? manifest.stableEnd : leaderStart
+            let history = skipsAllUploaded(partition) ? nil : partition.reader?.history
+            let doubtful = recordsBeforeElection(in: partition)
             return loop.remote.run(
                 { objects throws(RemoteError) in
-                    try RemoteIndex(partition.key, manifest, objects).producers()[0].rewound(to: start)
+                    let index = RemoteIndex(partition.key, manifest, objects)
+                    // A truncation saves and reports the diverged records. The next attempt skips.
+                    if let (first, history, _) = doubtful,
+                        case let end = try index.commonEnd(with: history, from: first) ?? first,
+                        end < history.endOffset
+                    {
+                        return .truncate(to: end, epoch: .unknown)
+                    }
+                    if let history, history.endOffset >= start,
+                        try index.commonEnd(with: history, from: start + -1) != nil
+                    {
+                        return nil
+                    }
+                    return try .resume(after: index.producers()[0].rewound(to: start))
                 }, completion: finish)
         }
         // This broker's metadata lags behind the leader's.

@@ -31,7 +31,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
 
     init(
         loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, roles: ReplicaRoles,
-        disks: DiskMonitor, seed: UInt64
+        disks: DiskMonitor, storage: StorageVerifier, seed: UInt64
     ) {
         (self.loop, self.topics, self.roles) = (loop, topics, roles)
         retention = RemoteRetention(loop: loop, controller: controller)
@@ -39,8 +39,8 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
         uploader = LogUploader(
             loop: loop, topics: topics, controller: controller, store: store, seed: seed &+ 1)
         downloader = LogDownloader(loop: loop, roles: roles, disks: disks)
-        backfiller = LogBackfiller(loop: loop, topics: topics, disks: disks)
-        fileCheck = SegmentFileCheck(loop: loop)
+        backfiller = LogBackfiller(loop: loop, topics: topics, disks: disks, storage: storage)
+        fileCheck = SegmentFileCheck(loop: loop, storage: storage)
         sources = SourceMonitor(loop: loop)
         cut = RestorePointCut(loop: loop, topics: topics, controller: controller, uploader: uploader)
         writer = RestorePointWriter(loop: loop, controller: controller, store: store, seed: seed &+ 2)
@@ -111,6 +111,12 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
 
     // MARK: - RemoteTier
 
+    var isStoreLost: Bool { isRunning && loop.remote.storage.counters.storeError?.reason == .notFound }
+
+    func checkStore(completion: @escaping () -> Void) {
+        isRunning && store.isVerified ? store.verify { _ in completion() } : completion()
+    }
+
     func updateRemoteLog(of partition: Partition) {
         guard let log = loop.image.remote[partition.key] else { return }
         // After tiered storage was switched off, an old backup must not keep a replica from leading.
@@ -149,13 +155,14 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
         store.checkIfDue()
         sources.check()
         uploader.forgetFormerPartitions()
-        var downloading: [Partition] = []
+        var (tiered, downloading): ([Partition], [Partition]) = ([], [])
         var totals: (bytes: Int64, segments: Int64, lag: Int64) = (0, 0, 0)
         for topic in topics.all.values.filter({ $0.config.log.tiering != nil }).sorted(by: { $0.id < $1.id })
         {
             for case let partition? in topic.partitions {
                 partition.tier.holdEviction(holdsEviction)
                 if partition.tier.needsTrim { loop.schedule.requestRetention(in: partition) }
+                tiered.append(partition)
                 if topic.config.log.tiering?.downloads == true { downloading.append(partition) }
                 guard partition.isLed else { continue }
                 uploader.check(partition)
@@ -168,7 +175,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
             }
         }
         loop.remote.storage.count { ($0.remoteBytes, $0.remoteSegments, $0.lagBytes) = totals }
-        backfiller.check(downloading)
+        backfiller.check(tiered)
         fileCheck.check(downloading)
         guard loop.image.restorePointWriter == loop.nodeID, sources.areLocated else { return }
         leases.renewIfDue()

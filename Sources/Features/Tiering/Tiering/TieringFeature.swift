@@ -48,7 +48,7 @@ package struct TieringFeature: Feature {
         loop.observeMetadata(loop.registry.add(RemoteConfiguration(loop: loop)))
         let tiering = TieredStorage(
             loop: loop, topics: services.topics, controller: services.controller, roles: services.roles,
-            disks: services.disks, seed: services.seed)
+            disks: services.disks, storage: services.storage, seed: services.seed)
         loop.remoteTier = tiering
         loop.registry.run(tiering)
         loop.observeMetadata(tiering)

@@ -62,7 +62,7 @@ extension TieringFeature {
             add(
                 "incomplete_download", "\(broker) cannot download \(problem).",
                 remedy:
-                    "Remove the cause, or delete the topic's config remote.storage.download. Its records stay readable from the bucket. If only the bucket has an offset, then set local.retention.ms=1 until the replicas have deleted it, and run 'topic disable-tiering' again."
+                    "Remove the cause; the topic's config remote.storage.download=true then repeats the download. To leave the records to the bucket, delete that config and set a local retention. If only the bucket has an offset, then set local.retention.ms=1 until the replicas have deleted it, and run 'topic disable-tiering' again."
             )
         }
         if let source = counters.missingSource {

@@ -171,12 +171,10 @@ final class MarkerSender {
             if last !== marker.delivery {
                 last = marker.delivery
                 let ending = marker.delivery.ending
-                var entry = WriteTxnMarkersRequest.WritableTxnMarker()
-                (entry.producerId, entry.producerEpoch) = (ending.producerID, ending.epoch)
-                (entry.transactionResult, entry.coordinatorEpoch) = (
-                    ending.isCommit, marker.delivery.shard.epoch.value
-                )
-                entry.transactionVersion = ending.hasOwnEpoch ? 2 : 0
+                let entry = WriteTxnMarkersRequest.WritableTxnMarker(
+                    producerId: ending.producerID, producerEpoch: ending.epoch,
+                    transactionResult: ending.isCommit, coordinatorEpoch: marker.delivery.shard.epoch.value,
+                    transactionVersion: ending.hasOwnEpoch ? 2 : 0)
                 request.markers.append(entry)
             }
             request.addToLastMarker(marker.partition)

@@ -42,9 +42,7 @@ extension WriteTxnMarkersRequest {
     mutating func addToLastMarker(_ partition: TopicPartition) {
         let marker = markers.count - 1
         if markers[marker].topics.last?.name.exact != partition.topic.exact {
-            var topic = WritableTxnMarkerTopic()
-            topic.name = partition.topic
-            markers[marker].topics.append(topic)
+            markers[marker].topics.append(WritableTxnMarkerTopic(name: partition.topic))
         }
         markers[marker].topics[markers[marker].topics.count - 1].partitionIndexes.append(partition.partition)
     }

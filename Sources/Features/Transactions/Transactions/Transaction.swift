@@ -79,14 +79,11 @@ package struct Transaction: Sendable, Equatable {
     // MARK: - Its record
 
     func record(_ id: String) -> CoordinatorRecord {
-        var value = TransactionLogValue()
-        (value.producerId, value.producerEpoch, value.transactionTimeoutMs) = (producerID, epoch, timeoutMs)
-        (value.previousProducerId, value.nextProducerId) = (previousProducerID, nextProducerID)
-        value.transactionStatus = state.rawValue
+        var value = TransactionLogValue(
+            producerId: producerID, previousProducerId: previousProducerID, nextProducerId: nextProducerID,
+            producerEpoch: epoch, transactionTimeoutMs: timeoutMs, transactionStatus: state.rawValue)
         value.transactionPartitions = state == .empty ? nil : partitions.sorted { $0.key < $1.key }.map { name, partitions in
-            var topic = TransactionLogValue.PartitionsSchema()
-            (topic.topic, topic.partitionIds) = (name.text, partitions)
-            return topic
+            .init(topic: name.text, partitionIds: partitions)
         }
         (value.transactionStartTimestampMs, value.transactionLastUpdateTimestampMs) = (startedAt.milliseconds, changedAt.milliseconds)
         value.clientTransactionVersion = hasOwnEpochs ? 2 : 0
@@ -96,9 +93,7 @@ package struct Transaction: Sendable, Equatable {
     static func tombstone(_ id: String) -> CoordinatorRecord { CoordinatorRecord(TransactionLogKey.recordType, key(id), nil) }
 
     private static func key(_ id: String) -> TransactionLogKey {
-        var key = TransactionLogKey()
-        key.transactionalId = id
-        return key
+        TransactionLogKey(transactionalId: id)
     }
 
     /// Nil: it is in a state that nobody should have written down.

@@ -40,22 +40,19 @@ extension TransactionShard {
     /// For DescribeTransactions.
     package func describe(_ id: String) -> DescribeTransactionsResponse.TransactionState {
         guard let transaction = current(id) else { return DescribeTransactionsResponse.TransactionState(id, .transactionalIdNotFound) }
-        var told = DescribeTransactionsResponse.TransactionState()
-        (told.transactionalId, told.transactionState) = (id, transaction.state.name)
-        (told.transactionTimeoutMs, told.transactionStartTimeMs) = (transaction.timeoutMs, transaction.startedAt.milliseconds)
-        (told.producerId, told.producerEpoch) = (transaction.producerID, transaction.epoch)
-        told.topics = transaction.partitions.sorted { $0.key < $1.key }.map { name, partitions in
-            var topic = DescribeTransactionsResponse.TopicData()
-            (topic.topic, topic.partitions) = (name.text, partitions)
-            return topic
-        }
-        return told
+        return DescribeTransactionsResponse.TransactionState(
+            transactionalId: id, transactionState: transaction.state.name,
+            transactionTimeoutMs: transaction.timeoutMs,
+            transactionStartTimeMs: transaction.startedAt.milliseconds, producerId: transaction.producerID,
+            producerEpoch: transaction.epoch,
+            topics: transaction.partitions.sorted { $0.key < $1.key }.map { name, partitions in
+                .init(topic: name.text, partitions: partitions)
+            })
     }
 }
 
 extension DescribeTransactionsResponse.TransactionState {
     package init(_ id: String, _ error: ErrorCode) {
-        self.init()
-        (transactionalId, errorCode) = (id, error.rawValue)
+        self.init(errorCode: error.rawValue, transactionalId: id)
     }
 }

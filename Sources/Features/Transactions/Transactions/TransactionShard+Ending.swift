@@ -130,8 +130,7 @@ extension Transaction {
 
 extension EndTxnResponse {
     package init(_ error: ErrorCode) {
-        self.init()
-        errorCode = error.rawValue
+        self.init(errorCode: error.rawValue)
     }
 
     fileprivate init(_ next: (producerID: Int64, epoch: Int16)) {

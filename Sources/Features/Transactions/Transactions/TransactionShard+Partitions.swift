@@ -32,22 +32,16 @@ package struct Addition: Sendable {
 
     /// One answer in the form that brokers get, for each partition of a topic what `code` says.
     package func answer(_ code: (String) -> (Int32) -> ErrorCode) -> AddPartitionsToTxnResponse {
-        var result = AddPartitionsToTxnResponse.AddPartitionsToTxnResult()
-        result.transactionalId = id
+        var result = AddPartitionsToTxnResponse.AddPartitionsToTxnResult(transactionalId: id)
         result.topicResults = topics.map { topic in
-            var answered = AddPartitionsToTxnResponse.AddPartitionsToTxnTopicResult()
-            answered.name = topic.name
+            var answered = AddPartitionsToTxnResponse.AddPartitionsToTxnTopicResult(name: topic.name)
             let code = code(topic.name)
             answered.resultsByPartition = topic.partitions.map { partition in
-                var one = AddPartitionsToTxnResponse.AddPartitionsToTxnPartitionResult()
-                (one.partitionIndex, one.partitionErrorCode) = (partition, code(partition).rawValue)
-                return one
+                .init(partitionIndex: partition, partitionErrorCode: code(partition).rawValue)
             }
             return answered
         }
-        var answer = AddPartitionsToTxnResponse()
-        answer.resultsByTransaction = [result]
-        return answer
+        return AddPartitionsToTxnResponse(resultsByTransaction: [result])
     }
 
     package func answer(_ code: ErrorCode) -> AddPartitionsToTxnResponse { answer { _ in { _ in code } } }

@@ -60,12 +60,10 @@ extension TransactionShard {
 
 extension InitProducerIdResponse {
     package init(_ error: ErrorCode) {
-        self.init()
-        (errorCode, producerId, producerEpoch) = (error.rawValue, -1, -1)
+        self.init(errorCode: error.rawValue, producerId: -1, producerEpoch: -1)
     }
 
     fileprivate init(_ producerID: Int64, _ epoch: Int16) {
-        self.init()
-        (producerId, producerEpoch) = (producerID, epoch)
+        self.init(producerId: producerID, producerEpoch: epoch)
     }
 }

@@ -12,7 +12,7 @@ struct ServerReport {
     private let server: ZnodeServer
     private let clients: ZnodeClients
     private let watches: WatchTable
-    private let settings: ZooKeeperSettings
+    private let settings: CoordinationSettings
     private let state: ClusterState
     private let quorum: QuorumFigures
     private let now: Moment

@@ -13,8 +13,8 @@ final class ZnodeAuthenticator {
     private let security: SecuritySettings
     private var log: AuthenticationLog
 
-    init(_ config: BrokerConfig, turn: LoopTurn) {
-        settings = config.zookeeper.security
+    init(_ settings: ZooKeeperSecurity, _ config: BrokerConfig, turn: LoopTurn) {
+        self.settings = settings
         security = config.security
         log = AuthenticationLog(turn: turn)
     }
@@ -33,7 +33,7 @@ final class ZnodeAuthenticator {
         guard case .tls(let subject?) = client.connection.transport else { return }
         client.add(Identity(scheme: Identity.x509Scheme, id: subject))
         if subject.exact == settings.superSubject { client.add(.superuser) }
-        client.principal = security[ZooKeeperSettings.listenerName].principal(ofSubject: subject)
+        client.principal = security[ZnodeProperties.listenerName].principal(ofSubject: subject)
         checkRequirement(client)
     }
 

@@ -28,23 +28,40 @@ package enum ZnodeProperties {
     package static let allowSaslFailedClients: Setting<Bool> = .init(
         "zookeeper.allowSaslFailedClients", false,
         "Keep the connection of a client whose SASL login failed, unless SASL is required.")
+    package static let extendedTypesEnabled: Setting<Bool> = .init(
+        "zookeeper.extendedTypesEnabled", true, "Allow TTL znodes. ZooKeeper's default is false.")
+    package static let skipACL: Setting<String> = .init(
+        "zookeeper.skipACL", "no", in: .oneOf(["no", "yes", "false", "true"]),
+        "Skip ACL checks, which gives every client full access to znodes.")
     package static let superUser: Setting<[String]> = .init(
         "zookeeper.superUser", [], "SASL users that bypass znode ACLs.")
     package static let superSubject: Setting<String?> = .init(
         "zookeeper.X509AuthenticationProvider.superUser", nil, "Certificate subject that bypasses znode ACLs."
     )
+    package static let superDigest: Setting<String?> = .init(
+        "zookeeper.DigestAuthenticationProvider.superDigest", nil, as: .password,
+        "Superuser that bypasses ACLs, as super:DIGEST. DIGEST is the base64 SHA-1 of super:PASSWORD.")
+    package static let jaasConfig: Setting<String?> = .init(
+        "zookeeper.sasl.jaas.config", nil, as: .password,
+        "SASL users of the ZooKeeper port, as a JAAS entry for DigestLoginModule. Needletail only.")
+    package static let enforceAuthSchemes: Setting<[String]> = .init(
+        "zookeeper.enforce.auth.schemes", [], in: .listOf(["sasl", "x509", "digest", "ip"]),
+        "Schemes that satisfy zookeeper.enforce.auth.enabled. Any client can satisfy digest and ip.")
+
+    /// What connections to `zookeeper.listeners` are named by.
+    package static let listenerName: String = "ZOOKEEPER"
+
+    /// ZooKeeper's words, of which the whitelist names some.
+    package static let knownCommands: Set<String> = [
+        "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok", "srst",
+        "srvr",
+        "stat", "stmk", "wchc", "wchp", "wchs",
+    ]
 
     package static let all: [ConfigDefinition] = .init(settings: [
+        superDigest,
         listeners, maxClientCnxns, globalOutstandingLimit, commands, reconfigEnabled, readOnlyModeEnabled,
         sessionRequireClientSASLAuth, enforceAuthEnabled, allowSaslFailedClients, superUser, superSubject,
-        Setting<String?>(
-            "zookeeper.DigestAuthenticationProvider.superDigest", nil, as: .password,
-            "Superuser that bypasses ACLs, as super:DIGEST. DIGEST is the base64 SHA-1 of super:PASSWORD."),
-        Setting<String?>(
-            "zookeeper.sasl.jaas.config", nil, as: .password,
-            "SASL users of the ZooKeeper port, as a JAAS entry for DigestLoginModule. Needletail only."),
-        Setting<[String]>(
-            "zookeeper.enforce.auth.schemes", [], in: .listOf(["sasl", "x509", "digest", "ip"]),
-            "Schemes that satisfy zookeeper.enforce.auth.enabled. Any client can satisfy digest and ip."),
+        jaasConfig, enforceAuthSchemes, extendedTypesEnabled, skipACL,
     ])
 }

@@ -128,8 +128,9 @@ extension ZnodeServer {
         drop(client, "the session ended")
     }
 
-    /// The session is another broker's now.
+    /// The session is another broker's now, or no broker's while it is being closed.
     func sessionMoved(_ id: Int64, to broker: BrokerID) {
+        if broker == .none { return sessionEnded(id) }
         guard broker != quorum.config.nodeID, let client = clients.client(ofSession: id) else { return }
         drop(client, "the session moved to broker \(broker)")
     }
@@ -143,7 +144,7 @@ extension ZnodeServer {
             guard client.identities.reduce(digest.utf8.count, { $0 + $1.id.utf8.count }) <= Self.identityBytesMax else {
                 return drop(client, "the client authenticated with too many identities")
             }
-            if let superDigest = settings.superDigest, digest.exact == superDigest.exact {
+            if let superDigest = quorum.config[ZnodeProperties.superDigest], digest.exact == superDigest.exact {
                 client.add(.superuser)
             }
             client.add(Identity(scheme: "digest", id: digest))

@@ -1,5 +1,6 @@
 import BrokerRuntime
 import Consensus
+import MetadataLog
 import Quorum
 package import Vocabulary
 

@@ -1,4 +1,5 @@
 package import BrokerRuntime
+import Configuration
 import Consensus
 import Coordination
 import MetadataLog
@@ -13,7 +14,9 @@ import ZooKeeper
 /// They are served where the quorum's state is, on the quorum loop. Reads are answered in place, behind the writes that the same client
 /// has under way; what changes something the leader decides.
 package final class ZnodeServer {
-    let settings: ZooKeeperSettings
+    let settings: CoordinationSettings
+    private let skipsACLs: Bool
+    private let allowsTTL: Bool
     let quorum: QuorumMember
     let turn: LoopTurn
     var clients: ZnodeClients
@@ -28,12 +31,14 @@ package final class ZnodeServer {
     let authenticator: ZnodeAuthenticator
     let clusterAccess: ClusterAccess
 
-    package init(_ quorum: QuorumMember, broker: Broker, turn: LoopTurn) {
+    package init(_ quorum: QuorumMember, broker: Broker, security: ZooKeeperSecurity, turn: LoopTurn) {
         self.quorum = quorum
         self.turn = turn
-        authenticator = ZnodeAuthenticator(quorum.config, turn: turn)
+        authenticator = ZnodeAuthenticator(security, quorum.config, turn: turn)
         clusterAccess = ClusterAccess(quorum, broker: broker, turn: turn)
-        settings = quorum.config.zookeeper
+        settings = quorum.state.coordinationSettings
+        skipsACLs = ["yes", "true"].contains(quorum.config[ZnodeProperties.skipACL])
+        allowsTTL = quorum.config[ZnodeProperties.extendedTypesEnabled]
         clients = ZnodeClients(quorum.config)
         started = turn.now.timestamp
         leaderlessSince = turn.now.instant
@@ -41,7 +46,7 @@ package final class ZnodeServer {
 
     package func open(_ connection: BrokerConnection) {
         let client = ZooKeeperConnection(connection, now: turn.now)
-        if settings.skipsACLs { client.identities.append(.superuser) }
+        if skipsACLs { client.identities.append(.superuser) }
         authenticator.checkRequirement(client)
         clients.add(client)
     }
@@ -170,7 +175,7 @@ package final class ZnodeServer {
         let caller = Caller(session: client.session, broker: quorum.config.nodeID, identities: client.identities)
         do throws(CoordinationError) {
             if let command = try request.command(
-                by: caller, allowsTTL: settings.areExtendedTypesEnabled)
+                by: caller, allowsTTL: allowsTTL)
             {
                 if client.isReadOnly { throw .notReadOnly }
                 return askLeader(.coordination(command), request, xid: xid, client)

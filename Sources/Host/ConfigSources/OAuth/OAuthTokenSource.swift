@@ -1,7 +1,9 @@
+import Configuration
 import HTTPClients
 import JSONValues
 import Platform
 import Principals
+import SecurityConfiguration
 import Synchronization
 package import TLS
 import Vocabulary
@@ -14,17 +16,19 @@ package final class OAuthTokenSource: Sendable {
         package var clientID: String = ""
         package var clientSecret: String = ""
         package var scope: String?
-        /// `sasl.oauthbearer.header.urlencode`
-        package var encodesCredentials: Bool = false
+        package var encodesCredentials: Bool = SecurityProperties.headerUrlencode.defaultValue
         package var tls: TLSSettings = TLSSettings()
-        package var timeoutMs: Int64 = 20_000
-        package var retryBackoffMs: Int64 = 100
+        package var timeoutMs: Int64 =
+            SecurityProperties.loginConnectTimeoutMs.defaultValue
+            + SecurityProperties.loginReadTimeoutMs.defaultValue
+        package var retryBackoffMs: Int64 = SecurityProperties.loginRetryBackoffMs.defaultValue
         /// Also how long `start` retries.
-        package var retryBackoffMaxMs: Int64 = 10_000
-        package var refreshWindowFactor: Double = 0.8
-        package var refreshWindowJitter: Double = 0.05
-        package var refreshMinPeriodMs: Int64 = 60_000
-        package var refreshBufferMs: Int64 = 300_000
+        package var retryBackoffMaxMs: Int64 = SecurityProperties.loginRetryBackoffMaxMs.defaultValue
+        package var refreshWindowFactor: Double = SecurityProperties.loginRefreshWindowFactor.defaultValue
+        package var refreshWindowJitter: Double = SecurityProperties.loginRefreshWindowJitter.defaultValue
+        package var refreshMinPeriodMs: Int64 =
+            SecurityProperties.loginRefreshMinPeriodSeconds.defaultValue * 1000
+        package var refreshBufferMs: Int64 = SecurityProperties.loginRefreshBufferSeconds.defaultValue * 1000
 
         package init(endpoint: OAuthEndpoint) { self.endpoint = endpoint }
 

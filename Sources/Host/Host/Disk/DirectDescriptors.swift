@@ -6,14 +6,14 @@ import Synchronization
 /// Descriptors that bypass the page cache, opened on first use.
 struct DirectDescriptors: ~Copyable, Sendable {
     /// -1 if the file system does not support direct I/O.
-    private let descriptors = Mutex<[FileID: Int32]>([:])
+    private let descriptors = Mutex<[(file: FileID, descriptor: Int32)]>([])
 
     func descriptor(of file: FileID, path: () -> String?) -> Int32? {
         let descriptor = descriptors.withLock { descriptors in
-            if let known = descriptors[file] { return known }
+            for known in descriptors where known.file.value == file.value { return known.descriptor }
             let new = path().map { nt_open_direct($0) } ?? -1
             // A shortage of descriptors is temporary, so it is not cached.
-            if new >= 0 || errno != EMFILE && errno != ENFILE { descriptors[file] = new }
+            if new >= 0 || errno != EMFILE && errno != ENFILE { descriptors.append((file, new)) }
             return new
         }
         return descriptor < 0 ? nil : descriptor
@@ -21,8 +21,8 @@ struct DirectDescriptors: ~Copyable, Sendable {
 
     func closeAll() {
         descriptors.withLock { descriptors in
-            for descriptor in descriptors.values where descriptor >= 0 { close(descriptor) }
-            descriptors = [:]
+            for (_, descriptor) in descriptors where descriptor >= 0 { close(descriptor) }
+            descriptors = []
         }
     }
 }

@@ -21,7 +21,8 @@ struct DirectoryPools: Sendable {
         func makePools() -> Pools {
             Pools(
                 appends: WorkPool(
-                    name: "append", isBackground: false, threadsMax: dataLoops * WorkPlace.appendsPerLoopMax,
+                    name: "append", isBackground: false,
+                    threadsMax: dataLoops * WorkPlace.appendsPerLoopMax + WorkPlace.tailWritersMax,
                     done: done),
                 maintenance: WorkPool(done: done))
         }

@@ -17,7 +17,7 @@ struct PageRequest: Sendable {
 }
 
 extension PagePool {
-    /// Each connection requests one range at a time, and appends one per half MiB: that bounds the queue.
+    /// Each connection requests one range at a time, and appends one per 32 KiB at most: that bounds the queue.
     convenience init() {
         self.init("pages", threadsMax: 8, limit: .byCallers) { worker in
             let scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: 256 << 10, alignment: 4096)

@@ -67,8 +67,8 @@ extension PosixDisk {
         }
     }
 
-    /// Has the range written to the disk, without waiting until it is there.
-    func startWriteBack(_ file: FileID, at position: Int64, count: Int) {
+    /// Has the range written to the disk, without waiting until it is there: a wait would consume the error that fsync must report.
+    package func startWriteBack(_ file: FileID, at position: Int64, count: Int) {
         try? withDescriptor(file, "sync_file_range") { descriptor throws(DiskError) in
             _ = nt_start_write_back(descriptor, position, Int64(count))
         }

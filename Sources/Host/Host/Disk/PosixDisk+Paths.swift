@@ -28,12 +28,12 @@ extension PosixDisk {
         return found.sorted { $0.name < $1.name }
     }
 
-    static func removeTree(_ path: String) throws(DiskError) {
+    static func removeTree(_ path: String, unlink: (String) -> Int32 = { Glibc.unlink($0) }) throws(DiskError) {
         for entry in try entries(of: path) {
             let below = "\(path)/\(entry.name)"
             if unlink(below) == 0 || errno == ENOENT { continue }
             guard entry.isDirectory, errno == EISDIR || errno == EPERM else { throw error("remove", below) }
-            try removeTree(below)
+            try removeTree(below, unlink: unlink)
         }
         if rmdir(path) != 0, errno != ENOENT { throw error("rmdir", path) }
     }

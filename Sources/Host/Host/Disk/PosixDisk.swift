@@ -15,6 +15,7 @@ package final class PosixDisk: Disk {
     private let pins = DescriptorPins()
     private let offline = OfflineLatch()
     private let directDescriptors = DirectDescriptors()
+    private let unlinked: UnlinkedFiles
     package let isSyncAllReliable: Bool
 
     /// Opens the directory, makes it when it is not there, and locks it for this process.
@@ -25,12 +26,14 @@ package final class PosixDisk: Disk {
 
     init(_ path: String, descriptorsMax: Int, kernel: KernelRelease, creator: DirectoryCreator) throws(DiskError) {
         name = path
+        let unlinkedMax = descriptorsMax / 32
+        unlinked = UnlinkedFiles(filesMax: unlinkedMax)
         isSyncAllReliable = kernel.reportsSyncfsErrors
         try creator.create(path)
         lock = Mutex(try DirectoryLock(directory: path))
         rootDescriptor = nt_open_directory(path)
         guard rootDescriptor >= 0 else { throw Self.error("open", path) }
-        files = Mutex(FileTable(descriptorsMax: descriptorsMax, pins: pins))
+        files = Mutex(FileTable(descriptorsMax: descriptorsMax - unlinkedMax, pins: pins))
     }
 
     deinit {
@@ -57,6 +60,7 @@ package final class PosixDisk: Disk {
         }
         for descriptor in descriptors { Glibc.close(descriptor) }
         directDescriptors.closeAll()
+        unlinked.reclaim(.max)
         lock.withLock { $0 = nil }
     }
 
@@ -210,7 +214,7 @@ package final class PosixDisk: Disk {
     package func removeDirectory(_ path: String) throws(DiskError) {
         try checkOnline("rmdir", path)
         for descriptor in files.withLock({ $0.forget(below: path) }) { Glibc.close(descriptor) }
-        do throws(DiskError) { try retryingShortage { () throws(DiskError) in try Self.removeTree(full(path)) } } catch {
+        do throws(DiskError) { try retryingShortage { () throws(DiskError) in try Self.removeTree(full(path), unlink: unlinked.unlink) } } catch {
             if error.reason != .notFound || exists(path) { throw error }
         }
     }
@@ -229,7 +233,16 @@ package final class PosixDisk: Disk {
     package func remove(_ path: String) throws(DiskError) {
         try checkOnline("remove", path)
         for descriptor in files.withLock({ $0.forget(path: path) }) { Glibc.close(descriptor) }
-        if unlink(full(path)) != 0, errno != ENOENT { throw Self.error("remove", full(path)) }
+        if unlinked.unlink(full(path)) != 0, errno != ENOENT { throw Self.error("remove", full(path)) }
+    }
+
+    package func deferReclaiming(_ isDeferred: Bool) { unlinked.setEnabled(isDeferred) }
+
+    package var reclaimableBytes: Int64 { unlinked.byteCount }
+
+    package func reclaim(_ byteCount: Int64) {
+        LoopGuard.willBlock("truncate in \(name)")
+        unlinked.reclaim(byteCount)
     }
 
     package func exists(_ path: String) -> Bool {
@@ -321,7 +334,10 @@ package final class PosixDisk: Disk {
     }
 
     private func closeCachedDescriptor() -> Bool {
-        guard let descriptor = files.withLock({ $0.evict() }) else { return false }
+        guard let descriptor = files.withLock({ $0.evict() }) else {
+            defer { unlinked.reclaim(.max) }
+            return unlinked.byteCount > 0
+        }
         Glibc.close(descriptor)
         return true
     }

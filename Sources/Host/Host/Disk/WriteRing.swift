@@ -11,6 +11,7 @@ import Vocabulary
 /// (On a virtual disk a write of 16 KiB is acknowledged 40 µs sooner than through a thread, for less than half of the processor's time.)
 final class WriteRing {
     private struct Write {
+        let token: UInt64
         let request: SyncRequest
         let start: Instant
         var completionsLeft: Int32
@@ -18,8 +19,9 @@ final class WriteRing {
     }
 
     private let ring: OpaquePointer
-    private var underWay: [UInt64: Write] = [:]
-    private var ended: [Write] = []
+    /// A few per log directory, until `takeEnded`.
+    private var writes: [Write] = []
+    private var endedCount = 0
     private var lastToken: UInt64 = 0
 
     /// Nil where the kernel has no io_uring, or forbids it: the pool for syncs does it all then.
@@ -53,7 +55,7 @@ final class WriteRing {
 
     /// Readable when a write has ended.
     var descriptor: Int32 { nt_ring_descriptor(ring) }
-    var isIdle: Bool { underWay.isEmpty && ended.isEmpty }
+    var isIdle: Bool { writes.isEmpty }
 
     /// - Returns: false when the file system cannot write past the page cache, or the kernel does not want to.
     func begin(_ request: SyncRequest) -> Bool {
@@ -64,15 +66,16 @@ final class WriteRing {
         let taken = nt_ring_write(ring, descriptor, write.bytes.baseAddress, write.bytes.count, write.position, lastToken)
         guard taken > 0 else { return false }
         // Without its fdatasync, the write is repeated by a thread once the kernel is done with the bytes.
-        underWay[lastToken] = Write(request: request, start: SystemClock.instant(), completionsLeft: taken, hasFailed: taken < 2)
+        writes.append(Write(token: lastToken, request: request, start: SystemClock.instant(), completionsLeft: taken, hasFailed: taken < 2))
         request.owner.begins()
         return true
     }
 
     /// Calls `body` for each write that has ended; `isDone` is false when it has to be done in another way.
     func takeEnded(_ body: (_ request: SyncRequest, _ isDone: Bool) -> Void) {
-        while collect() {
-            let write = ended.removeFirst()
+        while collect(), let index = writes.indices.first(where: { writes[$0].completionsLeft == 0 }) {
+            let write = writes.remove(at: index)
+            endedCount -= 1
             write.request.owner.took(SystemClock.instant() - write.start)
             body(write.request, !write.hasFailed)
         }
@@ -84,11 +87,12 @@ final class WriteRing {
         var token: UInt64 = 0
         var outcome: Int32 = 0
         while nt_ring_next(ring, &token, &outcome) != 0 {
-            guard var write = underWay.removeValue(forKey: token) else { continue }
-            (write.completionsLeft, write.hasFailed) = (write.completionsLeft - 1, write.hasFailed || outcome < 0)
-            if write.completionsLeft == 0 { ended.append(write) } else { underWay[token] = write }
+            guard let index = writes.indices.first(where: { writes[$0].token == token }) else { continue }
+            writes[index].completionsLeft -= 1
+            if outcome < 0 { writes[index].hasFailed = true }
+            if writes[index].completionsLeft == 0 { endedCount += 1 }
         }
-        return !ended.isEmpty
+        return endedCount > 0
     }
 
     func wait() { _ = nt_ring_wait(ring) }

@@ -50,6 +50,8 @@ struct Acceptor {
         return next % count
     }
 
+    var hasRefusals: Bool { !refused.isEmpty }
+
     mutating func refuse(_ why: String) { refused[why, default: 0] += 1 }
 
     /// No descriptor is left: takes the first that waits and closes it.

@@ -29,7 +29,7 @@ struct CoalescedReads {
         guard connection.waiting?.hasTimedOut == false, let coalescer = connection.waiting?.coalescer else {
             return
         }
-        Self.setLowWater(of: connection, to: max(1, coalescer.targetBytes - connection.keptCount))
+        Self.setLowWater(of: connection, to: max(1, coalescer.targetBytes - connection.input.count))
         guard coalescer.targetBytes > 0 else { return }
         let deadline = now.adding(milliseconds: coalescer.timeoutMs)
         connection.waiting?.deadline = deadline

@@ -18,6 +18,10 @@ package protocol LoopLogic: AnyObject, SendableMetatype {
     func adopt(_ origin: RequestOrigin, peer: String, now: Moment) -> BrokerConnection
     func deliver(_ message: any LoopMessage, now: Moment)
     func advance(to now: Moment) -> Instant?
+    /// False saves the calls of `takeDirty` and `takeOutbound`.
+    var hasDirty: Bool { get }
+    var hasOutbound: Bool { get }
+    func reportLoad(percent: Int, now: Moment)
     func takeDirty() -> [BrokerConnection]
     func takeOutbound() -> [LoopEffect]
     /// A `.dial` has succeeded.
@@ -48,6 +52,9 @@ extension LoopLogic {
     }
 
     package func shutdown(now: Moment) {}
+    package var hasDirty: Bool { true }
+    package var hasOutbound: Bool { true }
+    package func reportLoad(percent: Int, now: Moment) {}
 }
 
 /// What the control loop's thread runs.
@@ -63,9 +70,9 @@ package protocol ControlLogic: AnyObject {
 enum HostMessage: Sendable {
     case broker(any LoopMessage)
     /// A connection that loop 0 accepted for this loop.
-    case adopt(descriptor: Int32, listener: OpenListener, peer: String, port: UInt16)
-    case moved(MovedConnection)
-    case adminClient(AdminClientConnection)
+    indirect case adopt(descriptor: Int32, listener: OpenListener, peer: String, port: UInt16)
+    indirect case moved(MovedConnection)
+    indirect case adminClient(AdminClientConnection)
     case httpClient(descriptor: Int32, RequestOrigin)
     /// The addresses of a host that this loop wants to connect to.
     case resolved(dial: UInt32, Result<[String], ResolverPool.Failure>)

@@ -43,7 +43,7 @@ extension LoopThread {
         let client = AdminClientConnection(
             descriptor: connection.descriptor, listener: broker.listener, peer: broker.peer,
             peerPort: broker.peerPort,
-            transport: broker.transport, received: Array(bytes), tls: connection.tls.take())
+            transport: broker.transport, received: Array(bytes), tls: connection.release())
         forget(connection)
         context.mailboxes[0].post(.adminClient(client))
         return true
@@ -59,8 +59,10 @@ extension LoopThread {
         }
         let broker = logic.open(listener: client.listener, peer: client.peer, now: now)
         (broker.peerPort, broker.transport) = (client.peerPort, client.transport)
-        let connection = insert(client.descriptor, broker, limits: context.limits, memory: context.memory)
-        (connection.tls, connection.isNew) = (client.tls, false)
+        let connection = insert(
+            client.descriptor, broker, limits: context.limits, memory: context.memory,
+            transport: .init(client.tls))
+        connection.isNew = false
         if broker.awaitsAuthentication { authenticationDeadlines.add(connection.key, now: now.instant) }
         guard nt_epoll_add(epoll, client.descriptor, connection.interest, connection.key.word) == 0 else {
             return drop(connection)

@@ -15,18 +15,17 @@ extension LoopThread {
 
     /// Whether a large frame may be read on. If not, its connection is not read until there is a place for it.
     func mayReadOn(_ connection: SocketConnection, _ frameBytes: Int) -> Bool {
-        guard let memory = connection.memory, connection.placeBytes == 0 else { return true }
-        let lacking = frameBytes - connection.keptCount
+        guard let memory = connection.memory, connection.charge.reservedBytes == 0 else { return true }
+        let lacking = frameBytes - connection.input.count
         let mailbox = mailbox
         let key = connection.key
         switch memory.ask(for: lacking, at: now.instant, granted: { mailbox.post(.placed(key, lacking)) }) {
         case .free: return true
         case .placed:
-            connection.placeBytes = frameBytes
-            connection.takenBytes += lacking
+            connection.charge.granted(lacking, keptCount: connection.input.count)
             return true
         case .waits:
-            connection.awaitsPlace = true
+            connection.charge.wait()
             return false
         }
     }
@@ -36,10 +35,8 @@ extension LoopThread {
         guard let connection = connections[key] else {
             return context.memory.change(by: -lacking, endsPlace: true, at: now.instant)
         }
-        connection.awaitsPlace = false
         connection.seenCount = nil
-        connection.placeBytes = connection.keptCount + lacking
-        connection.takenBytes += lacking
+        connection.charge.granted(lacking, keptCount: connection.input.count)
         updateInterest(connection)
     }
 
@@ -47,12 +44,7 @@ extension LoopThread {
     /// - Parameter isFrameOver: the frame in hand was taken out, or goes with its connection.
     func account(_ connection: SocketConnection, isFrameOver: Bool = false) {
         guard let memory = connection.memory else { return }
-        let endsPlace = isFrameOver && connection.placeBytes > 0
-        if endsPlace { connection.placeBytes = 0 }
-        let holds = max(connection.keptCount, connection.placeBytes) + connection.elsewhereBytes
-        if holds == connection.takenBytes, !endsPlace { return }
-        memory.change(by: holds - connection.takenBytes, endsPlace: endsPlace, at: now.instant)
-        connection.takenBytes = holds
+        connection.charge.update(memory, keptCount: connection.input.count, isFrameOver: isFrameOver, now: now.instant)
     }
 
     // MARK: - Time
@@ -77,12 +69,12 @@ extension LoopThread {
         if let greetBy = connection.greetBy, greetBy <= now.instant { return true }
         // One that is not read waits for us. But a place is to be used, whoever is to blame that it is not.
         let isRead = connection.interest & NT_READABLE != 0
-        let mustProgress = isRead || connection.placeBytes > 0
+        let mustProgress = isRead || connection.charge.reservedBytes > 0
         // A connection that was waiting at the previous check may have been resumed only a moment ago.
         let seen = connection.seenCount
-        connection.seenCount = mustProgress ? connection.keptCount : nil
-        guard connection.keptCount > 0, mustProgress, let seen else { return false }
-        if connection.memory?.isShort ?? false { return connection.keptCount - seen < Self.paceBytes }
+        connection.seenCount = mustProgress ? connection.input.count : nil
+        guard connection.input.count > 0, mustProgress, let seen else { return false }
+        if connection.memory?.isShort ?? false { return connection.input.count - seen < Self.paceBytes }
         return isRead && now.instant - connection.lastActive >= Self.silentLooksMax * settings.lookNanoseconds
     }
 }

@@ -11,36 +11,32 @@ import Vocabulary
 /// before, and handled there. A large frame gets storage of its own, and each read asks for exactly what it
 /// lacks and the next length.
 extension LoopThread {
-    /// Frames and kept pieces above these get storage of their own.
-    private static var sharedFrameMax: Int { 64 << 10 }
-    private static var sharedKeptMax: Int { 16 << 10 }
-
     func read(_ connection: SocketConnection) {
-        guard connection.broker.wantsRead, !connection.awaitsPlace, !isFinishing else {
+        guard connection.broker.wantsRead, !connection.charge.isWaiting, !isFinishing else {
             return updateInterest(connection)
         }
-        var budget = Self.turnBytesMax
+        var budget = SocketConnection.turnBytesMax
         while budget > 0, connection.broker.hostIndex >= 0, connection.broker.wantsRead {
-            let frameBytes = frameBytes(connection, connection.kept)
-            if frameBytes > Self.sharedFrameMax, !mayReadOn(connection, frameBytes) { break }
-            let isLarge = frameBytes > Self.sharedFrameMax || connection.keptCount > Self.sharedKeptMax
+            let frameBytes = frameBytes(connection, connection.input.bytes)
+            if frameBytes > FrameBuffer.sharedFrameMax, !mayReadOn(connection, frameBytes) { break }
+            let isLarge = FrameBuffer.isLarge(frameBytes: frameBytes, keptCount: connection.input.count)
             let (asked, got) = isLarge ? readOwn(connection, frameBytes) : readShared(connection)
             if got <= 0 { break }
             budget -= got
             let isShort = got < asked
             // A short read has emptied the socket; a whole burst is enough for one turn. What a TLS session still holds
             // is read in the next one.
-            if isShort || !(isLarge || connection.expectsLarge) { break }
+            if isShort || !(isLarge || connection.input.expectsLarge) { break }
         }
         updateInterest(connection)
     }
 
     private func readShared(_ connection: SocketConnection) -> (asked: Int, got: Int) {
-        let kept = connection.keptCount
-        if kept > 0 { shared.copyMemory(from: UnsafeRawBufferPointer(connection.kept)) }
+        let kept = connection.input.count
+        if kept > 0 { shared.copyMemory(from: UnsafeRawBufferPointer(connection.input.bytes)) }
         // While others wait for memory no more is read than a small frame needs to go on.
-        let burst = connection.memory?.isShort ?? false ? Self.sharedKeptMax : shared.count - kept
-        let room = connection.expectsLarge ? max(4, 64 - kept) : burst
+        let burst = connection.memory?.isShort ?? false ? FrameBuffer.sharedKeptMax : shared.count - kept
+        let room = connection.input.expectsLarge ? max(4, 64 - kept) : burst
         let got = receive(connection, UnsafeMutableRawBufferPointer(rebasing: shared[kept..<kept + room]))
         guard got > 0 else { return (room, got) }
         if connection.isNew {
@@ -55,17 +51,12 @@ extension LoopThread {
     }
 
     private func readOwn(_ connection: SocketConnection, _ frameBytes: Int) -> (asked: Int, got: Int) {
-        // `keep` made room for the frame and the next length behind it.
-        let wanted = max(frameBytes, connection.keptCount) + 4
-        let end = min(connection.storage.count, wanted, connection.keptCount + Self.turnBytesMax)
-        let room = end - connection.keptCount
-        let got = receive(
-            connection,
-            UnsafeMutableRawBufferPointer(rebasing: connection.storage[connection.keptCount..<end]))
+        let space = connection.input.freeSpace(frameBytes: frameBytes, limit: SocketConnection.turnBytesMax)
+        let (room, got) = (space.count, receive(connection, space))
         guard got > 0 else { return (room, got) }
-        connection.keptCount += got
-        if connection.keptCount >= frameBytes {
-            process(connection, connection.kept)
+        connection.input.received(got)
+        if connection.input.count >= frameBytes {
+            process(connection, connection.input.bytes)
         } else {
             account(connection)
         }
@@ -104,9 +95,9 @@ extension LoopThread {
         let requestsBefore = connection.broker.requestCount
         let consumed = logic.received(connection.broker, bytes, now: now)
         if consumed > 0 { connection.greetBy = nil }
-        if connection.broker.hasRequestElsewhere { connection.elsewhereBytes = consumed }
+        if connection.broker.hasRequestElsewhere { connection.charge.forwardedBytes = consumed }
         // What a large request wants written need not wait for the next one to be read.
-        if consumed > Self.sharedFrameMax { runEffects() }
+        if consumed > FrameBuffer.sharedFrameMax { runEffects() }
         keep(
             connection, UnsafeMutableRawBufferPointer(rebasing: bytes[consumed...]), afterFrames: consumed > 0
         )
@@ -116,16 +107,16 @@ extension LoopThread {
 
     /// The connection may read again, perhaps: what was kept is handled first.
     func resume(_ connection: SocketConnection) {
-        if connection.elsewhereBytes > 0, !connection.broker.hasRequestElsewhere {
-            connection.elsewhereBytes = 0
+        if connection.charge.forwardedBytes > 0, !connection.broker.hasRequestElsewhere {
+            connection.charge.forwardedBytes = 0
             account(connection)
         }
         while connection.broker.hostIndex >= 0, connection.broker.wantsRead, !isFinishing {
-            let frameBytes = frameBytes(connection, connection.kept)
-            guard frameBytes > 0, connection.keptCount >= frameBytes else { break }
-            let before = connection.keptCount
-            process(connection, connection.kept)
-            if connection.keptCount == before { break }
+            let frameBytes = frameBytes(connection, connection.input.bytes)
+            guard frameBytes > 0, connection.input.count >= frameBytes else { break }
+            let before = connection.input.count
+            process(connection, connection.input.bytes)
+            if connection.input.count == before { break }
         }
         updateInterest(connection)
     }
@@ -137,35 +128,13 @@ extension LoopThread {
         let frameBytes = frameBytes(connection, rest)
         if afterFrames { connection.seenCount = nil }
         defer { account(connection, isFrameOver: afterFrames) }
-        if afterFrames || connection.expectsLarge {
-            connection.expectsLarge =
-                frameBytes > Self.sharedFrameMax
-                || (rest.count < 4 && connection.storage.count > Self.sharedFrameMax)
+        if afterFrames || connection.input.expectsLarge {
+            connection.input.predictNext(frameBytes: frameBytes, keptCount: rest.count)
         }
         guard rest.count > 0, !connection.broker.isClosing, connection.broker.hostIndex >= 0 else {
-            if connection.storage.count > 0 { pool.give(connection.storage) }
-            connection.storage = UnsafeMutableRawBufferPointer(start: nil, count: 0)
-            connection.keptCount = 0
-            return
+            return connection.input.release(to: &pool)
         }
-        let needed = capacity(frameBytes: frameBytes, keptCount: rest.count)
-        let old = connection.storage
-        let isWasteful = old.count > Self.sharedFrameMax && needed <= Self.sharedFrameMax
-        if old.count < needed || isWasteful {
-            guard let storage = pool.take(needed) else { return drop(connection) }
-            storage.copyMemory(from: UnsafeRawBufferPointer(rest))
-            connection.storage = storage
-            if old.count > 0 { pool.give(old) }
-        } else if rest.baseAddress != old.baseAddress {
-            memmove(old.baseAddress!, rest.baseAddress!, rest.count)
-        }
-        connection.keptCount = rest.count
-    }
-
-    /// Room for the frame in hand and the next length.
-    private func capacity(frameBytes: Int, keptCount: Int) -> Int {
-        let isLarge = frameBytes > Self.sharedFrameMax || keptCount > Self.sharedKeptMax
-        return isLarge ? max(frameBytes, keptCount) + 4 : keptCount + 4
+        if !connection.input.keep(rest, frameBytes: frameBytes, pool: &pool) { drop(connection) }
     }
 
     /// Bytes of the frame that `bytes` begins with, its length field included; 0 when that is not known yet.

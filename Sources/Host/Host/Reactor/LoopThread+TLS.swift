@@ -14,7 +14,7 @@ extension LoopThread {
         case .closed: drop(connection)  // A health check or a port scan.
         case .plaintext:
             guard handshake.listener.allowsPlaintext else { return refuse(connection, .plaintextOnTLSPort) }
-            connection.handshake = nil
+            connection.endHandshake(with: nil)
             sendAndResume(connection)
         case .tls:
             let (mailbox, key) = (mailbox, connection.key)
@@ -40,8 +40,7 @@ extension LoopThread {
         case .done:
             handshake.listener.countHandshake()
             connection.interest = NT_READABLE
-            connection.handshake = nil
-            connection.tls = handshake.session
+            connection.endHandshake(with: handshake.session)
             connection.isNew = false
             connection.broker.transport = .tls(subject: handshake.peerSubject)
         }

@@ -13,7 +13,7 @@ import Vocabulary
 ///
 /// A turn: wait for events; per connection that is readable one read burst, its requests handled in place,
 /// its answers sent at once; then what was posted to others, timers, and connections that have more to send.
-/// Unsafe pointers stay in this file, its `+` files, `BufferPool` and `SocketConnection`.
+/// Unsafe pointers stay in this file, its `+` files, `BufferPool`, `FrameBuffer` and `SocketSender`.
 final class LoopThread<Logic: LoopLogic> {
     let id: LoopID
     let context: LoopContext
@@ -21,14 +21,14 @@ final class LoopThread<Logic: LoopLogic> {
     let logic: Logic
     let settings: ReactorSettings
     let epoll: Int32
-    let shared: UnsafeMutableRawBufferPointer  // Where bursts are read to while no large frame is pending,
-    let scratch: UnsafeMutableRawBufferPointer  // and small file regions while they are sent.
+    let shared: UnsafeMutableRawBufferPointer  // Where bursts are read to while no large frame is pending.
+    private let sender: SocketSender
+    private let dialer: Dialer
     var pool = BufferPool()
     var connections = ConnectionTable()
     var acceptor: Acceptor?
-    var dials = DialTable()
     var now: Moment
-    var sendQueue: [SocketConnection] = []
+    private var sendQueue: [SocketConnection] = []
     var bufferedInputQueue: [SocketConnection] = []
     var authenticationDeadlines: AuthenticationDeadlines
     /// Separate, so that clients cannot displace the handshakes of other nodes.
@@ -39,6 +39,7 @@ final class LoopThread<Logic: LoopLogic> {
     var hasNoWrites = false
     private let watched: LoopWatchdog.Loop
     private var idle: IdleWheel
+    private var load: LoadMeter
     private var inbox: [HostMessage] = []
     private var finishBy: Instant?
     private var lastTrim: Instant
@@ -48,10 +49,7 @@ final class LoopThread<Logic: LoopLogic> {
     /// key there.
     private static var mailboxWord: UInt64 { 1 << 56 }
     static var listenerWord: UInt64 { 2 << 56 }
-    static var dialWord: UInt64 { 4 << 56 }
     static var writesWord: UInt64 { 8 << 56 }
-    /// How many bytes one connection may read or send in a turn, while others wait.
-    static var turnBytesMax: Int { 1 << 20 }
     static var sharedBytes: Int { 256 << 10 }
 
     @_optimize(none)
@@ -69,12 +67,14 @@ final class LoopThread<Logic: LoopLogic> {
         idle = IdleWheel(idleNanoseconds: settings.idleNanoseconds, now: now.instant)
         authenticationDeadlines = AuthenticationDeadlines(timeoutMs: settings.authenticationTimeoutMs)
         authenticationMemory = (.forClients(sharedBy: id == .quorum ? 2 : settings.dataLoops), .forQuorum)
+        load = LoadMeter(now: now.instant)
         lastTrim = now.instant
         nextLook = Instant(nanoseconds: now.instant.nanoseconds + settings.lookNanoseconds)
         shared = .allocate(byteCount: Self.sharedBytes, alignment: 4096)
-        scratch = .allocate(byteCount: Self.sharedBytes, alignment: 4096)
+        sender = SocketSender(context: context, mailbox: mailbox)
         epoll = nt_epoll_create()
         if epoll < 0 { fatalError("epoll: \(String(cString: strerror(errno)))") }
+        dialer = Dialer(context: context, mailbox: mailbox, epoll: epoll)
         watch(mailbox.descriptor, Self.mailboxWord, events: NT_READABLE | NT_EDGE_TRIGGERED)
         if !listeners.isEmpty { acceptor = Acceptor(listeners) }
         watched.set(listeners: listeners.map(\.descriptor))
@@ -86,7 +86,6 @@ final class LoopThread<Logic: LoopLogic> {
 
     deinit {
         shared.deallocate()
-        scratch.deallocate()
         close(epoll)
     }
 
@@ -104,7 +103,7 @@ final class LoopThread<Logic: LoopLogic> {
             let count = wait(for: &events, timeout: timeout)
             now = SystemClock.now()
             for index in 0..<max(0, Int(count)) { handle(events[index]) }
-            for connection in coalescedReads.expire(at: now.instant) { readAndSettle(connection) }
+            if coalescedReads.nextDue <= now.instant { for connection in coalescedReads.expire(at: now.instant) { readAndSettle(connection) } }
             readBuffered()
             sendToQueued()
             settle()
@@ -127,20 +126,20 @@ final class LoopThread<Logic: LoopLogic> {
     private func handle(_ event: nt_event) {
         if event.data & Self.mailboxWord != 0 { return readMailbox() }
         if event.data & Self.writesWord != 0 { return writesEnded() }
-        if event.data & Self.dialWord != 0 { return dialEnded(UInt32(truncatingIfNeeded: event.data)) }
+        if event.data & Dialer.epollTag != 0 { return dialEnded(UInt32(truncatingIfNeeded: event.data)) }
         if event.data & Self.listenerWord != 0 { return accept(at: Int(event.data & 0xFF)) }
         guard let connection = connections[word: event.data] else { return }  // Closed earlier in this turn.
         if let handshake = connection.handshake { return continueHandshake(connection, handshake) }
         if event.events & (NT_ERROR | NT_HANGUP | NT_PEER_CLOSED) != 0 {
             // A throttled acks=0 producer may close as soon as it has written its last request.
-            guard event.events & (NT_ERROR | NT_HANGUP) == 0, !connection.awaitsPlace, connection.hasWorkLeft else {
+            guard event.events & (NT_ERROR | NT_HANGUP) == 0, !connection.charge.isWaiting, connection.hasWorkLeft else {
                 return drop(connection)
             }
             connection.hasPeerClosed = true
             updateInterest(connection)
         }
         if event.events & NT_WRITABLE != 0 {
-            connection.isBlocked = false
+            connection.sending.becameWritable()
             sendAndResume(connection)
         }
         if event.events & NT_READABLE != 0, connection.broker.hostIndex >= 0 { readAndSettle(connection) }
@@ -163,23 +162,23 @@ final class LoopThread<Logic: LoopLogic> {
         var wasBusy = false
         while true {
             if settleConnections() { wasBusy = true }
-            guard runEffects() else { return settleConnections() || wasBusy }  // What ends a turn may have made answers too.
+            guard logic.hasOutbound else { return wasBusy }
+            let effects = logic.takeOutbound()
+            // Followers get their records before this broker starts its own write, because their path is longer.
+            let hasSent = settleConnections()
+            if effects.isEmpty, !hasSent { return wasBusy }
+            context.run(effects, dial: beginToDial, write: beginToWrite)
             wasBusy = true
         }
     }
 
-    /// - Returns: whether there were any.
-    @discardableResult
-    func runEffects() -> Bool {
-        let effects = logic.takeOutbound()
-        context.run(effects, dial: beginToDial, write: beginToWrite)
-        return !effects.isEmpty
-    }
+    func runEffects() { context.run(logic.takeOutbound(), dial: beginToDial, write: beginToWrite) }
 
     @discardableResult
     private func settleConnections() -> Bool {
         var wasBusy = false
         while true {
+            guard logic.hasDirty else { return wasBusy }
             let dirty = logic.takeDirty()
             if dirty.isEmpty { return wasBusy }
             wasBusy = true
@@ -196,8 +195,25 @@ final class LoopThread<Logic: LoopLogic> {
     func sendAndResume(_ connection: SocketConnection) {
         if connection.broker.isAborted { return drop(connection) }
         send(connection)
+        if let target = connection.broker.targetLoop, connection.canMove, !isFinishing { return move(connection, to: target) }
         if connection.broker.hostIndex >= 0 { resume(connection) }
-        if let target = connection.broker.targetLoop, connection.isIdle, !isFinishing { move(connection, to: target) }
+    }
+
+    private func send(_ connection: SocketConnection) {
+        guard connection.broker.hostIndex >= 0 else { return }
+        if connection.handshake != nil {
+            if connection.broker.isClosing { drop(connection) }
+            return
+        }
+        switch sender.send(connection, now: now.instant) {
+        case .waits: break
+        case .failed: return drop(connection)
+        case .yields: if !exchange(&connection.isQueued, with: true) { sendQueue.append(connection) }
+        case .drained:
+            if connection.broker.isClosing { return drop(connection) }
+            finishConnection(connection)
+        }
+        updateInterest(connection)
     }
 
     private func sendToQueued() {
@@ -212,25 +228,27 @@ final class LoopThread<Logic: LoopLogic> {
 
     /// - Returns: how long epoll may wait, in milliseconds.
     private func endTurn() -> Int32 {
-        advanceDials()
+        if !dialer.isIdle { dialer.advance(to: now.instant) { logic.dialFailed($0.token, $1, now: now) } }
         closeUnauthenticated()
-        resumeAccepting()
+        if acceptor?.throttle.nextDue ?? .distantFuture <= now.instant { resumeAccepting() }
+        if let percent = load.percent(at: now.instant) { logic.reportLoad(percent: percent, now: now) }
         var wake = logic.advance(to: now)
         let wasBusy = settle()
         if id == .quorum { context.quorumRanAt.store(now.instant.nanoseconds, ordering: .releasing) }
-        for key in idle.takeDue(now.instant) {
-            if let connection = connections[key] { closeIfIdle(connection) }
+        if idle.nextTick <= now.instant {
+            for key in idle.takeDue(now.instant) { if let connection = connections[key] { closeIfIdle(connection) } }
         }
         lookAtFrames()
-        acceptor?.report(now.instant, context.logger)
+        if acceptor?.hasRefusals == true { acceptor?.report(now.instant, context.logger) }
         if now.instant - lastTrim > 5_000_000_000 {
             lastTrim = now.instant
             pool.trim()
         }
         // What was read on while answers went out may have set timers that `wake` does not know of.
         if !sendQueue.isEmpty || !bufferedInputQueue.isEmpty || wasBusy { return 0 }
-        wake = min(wake ?? .distantFuture, idle.nextTick, dials.nextDue, nextLook, coalescedReads.nextDue)
-        wake = min(wake!, authenticationDeadlines.nextDue, acceptor?.throttle.nextDue ?? .distantFuture)
+        wake = min(min(wake ?? .distantFuture, idle.nextTick), min(nextLook, coalescedReads.nextDue))
+        wake = min(min(wake!, authenticationDeadlines.nextDue), acceptor?.throttle.nextDue ?? .distantFuture)
+        if !dialer.isIdle { wake = min(wake!, dialer.nextDue) }
         if let finishBy { wake = min(wake!, finishBy) }
         let milliseconds = (wake! - now.instant + 999_999) / 1_000_000
         return Int32(max(0, min(milliseconds, 1000)))
@@ -246,11 +264,13 @@ final class LoopThread<Logic: LoopLogic> {
             case .moved(let moved): adopt(moved)
             case .adminClient(let client): adopt(client)
             case .httpClient(let descriptor, let origin): adopt(descriptor, ofHTTPClient: origin)
-            case .resolved(let dial, let addresses): resolved(dial, addresses)
+            case .resolved(let dial, let addresses):
+                if let key = dialer.takeOutdated(dial, addresses), let connection = connections[key] { drop(connection) }
+                dialer.resolved(dial, addresses, now.instant)
             case .placed(let key, let lacking): placed(key, lacking)
             case .warmed(let key):
                 guard let connection = connections[key] else { continue }
-                connection.isWarming = false
+                connection.sending.pagesLoaded()
                 sendAndResume(connection)
             case .handshakeStepped(let key): handshakeStepped(key)
             case .finish(let deadline): beginToFinish(by: deadline)
@@ -269,16 +289,14 @@ final class LoopThread<Logic: LoopLogic> {
         }
         let broker = logic.open(listener: listener.name, peer: peer, now: now)
         broker.peerPort = port
+        let handshake = settings.tls[listener.name].map { ServerHandshake(descriptor: descriptor, listener: $0, isUrgent: listener.isForReplicas) }
         let connection = insert(
             descriptor, broker, limits: limits(of: listener),
-            memory: listener.isForReplicas ? nil : context.memory)
+            memory: listener.isForReplicas ? nil : context.memory, transport: handshake.map { .handshaking($0) } ?? .plaintext)
         connection.mayBeKafkaClient = listener.isForReplicas
         if let milliseconds = listener.greetingMs {
             connection.acceptedAt = now.instant
             connection.greetBy = now.instant.adding(milliseconds: milliseconds)
-        }
-        if let tls = settings.tls[listener.name] {
-            connection.handshake = ServerHandshake(descriptor: descriptor, listener: tls, isUrgent: listener.isForReplicas)
         }
         if connection.handshake != nil || broker.awaitsAuthentication {
             authenticationDeadlines.add(connection.key, now: now.instant)
@@ -286,19 +304,40 @@ final class LoopThread<Logic: LoopLogic> {
         if nt_epoll_add(epoll, descriptor, connection.interest, connection.key.word) != 0 { drop(connection) }
     }
 
+    /// Serves one end of a socket pair as a Kafka connection whose client the HTTP server has already identified.
+    /// The HTTP API limits the number of these connections itself.
+    @_optimize(none)
+    private func adopt(_ descriptor: Int32, ofHTTPClient origin: RequestOrigin) {
+        if isFinishing { return _ = close(descriptor) }
+        let broker = logic.adopt(origin, peer: origin.address, now: now)
+        let connection = insert(descriptor, broker, limits: nil, memory: context.memory)
+        connection.isNew = false
+        if nt_epoll_add(epoll, descriptor, connection.interest, connection.key.word) != 0 { drop(connection) }
+    }
+
+    private func beginToDial(_ dial: Dial) { if !isFinishing { dialer.begin(dial, now.instant) } }
+
+    private func dialEnded(_ number: UInt32) {
+        guard let socket = dialer.socketReady(number, now.instant) else { return }
+        guard let broker = logic.dialed(socket.dial.token, peer: socket.address, now: now) else { return _ = close(socket.descriptor) }
+        broker.isExemptFromIdle = true
+        if let tls = socket.tls { broker.transport = .tls(subject: tls.peerSubject) }
+        let connection = insert(socket.descriptor, broker, limits: nil, memory: nil, transport: .init(socket.tls))
+        if socket.awaitsLookup { dialer.addUnconfirmed(number, connection.key, address: socket.address) }
+        if nt_epoll_modify(epoll, socket.descriptor, connection.interest, connection.key.word) != 0 { drop(connection) }
+        updateInterest(connection)
+    }
+
     private func move(_ connection: SocketConnection, to target: LoopID) {
         guard nt_epoll_remove(epoll, connection.descriptor) == 0 else { return drop(connection) }
         CoalescedReads.cancel(connection)
-        charge(connection, unauthenticatedBytes: 0)
-        let broker = connection.broker
-        broker.hostIndex = -1
-        connections.remove(connection)
-        watched.remove(socket: connection.descriptor)
+        let (broker, received) = (connection.broker, Array(connection.input.bytes))
+        detach(connection)
         let origin = logic.release(broker)
         let moved = MovedConnection(
             descriptor: connection.descriptor, origin: origin, peer: broker.peer,
             peerPort: broker.peerPort, limits: connection.limits, memory: connection.memory,
-            transport: broker.transport, usage: broker.usage, tls: connection.tls.take())
+            transport: broker.transport, usage: broker.usage, received: received, tls: connection.release())
         context.mailboxes[target.index].post(.moved(moved))
     }
 
@@ -307,22 +346,24 @@ final class LoopThread<Logic: LoopLogic> {
         broker.peerPort = moved.peerPort
         broker.transport = moved.transport
         broker.usage = moved.usage
-        let connection = insert(moved.descriptor, broker, limits: moved.limits, memory: moved.memory)
-        connection.tls = moved.tls
+        let connection = insert(moved.descriptor, broker, limits: moved.limits, memory: moved.memory, transport: .init(moved.tls))
         connection.isNew = false
         if isFinishing || nt_epoll_add(epoll, moved.descriptor, connection.interest, connection.key.word) != 0 {
-            drop(connection)
+            return drop(connection)
         }
+        var received = moved.received
+        if !received.isEmpty { received.withUnsafeMutableBytes { process(connection, $0) } }
         updateInterest(connection)
     }
 
     func insert(
-        _ descriptor: Int32, _ broker: BrokerConnection, limits: ConnectionLimits?, memory: RequestMemory?
+        _ descriptor: Int32, _ broker: BrokerConnection, limits: ConnectionLimits?, memory: RequestMemory?,
+        transport: SocketConnection.Transport = .plaintext
     ) -> SocketConnection {
         let key = connections.nextKey()
         broker.hostIndex = key.slot
         let connection = SocketConnection(
-            descriptor: descriptor, key: key, broker: broker, limits: limits, memory: memory, now: now.instant)
+            descriptor: descriptor, key: key, broker: broker, limits: limits, memory: memory, transport: transport, now: now.instant)
         connections.insert(connection)
         watched.add(socket: descriptor)
         idle.insert(key, deadline: Instant(nanoseconds: now.instant.nanoseconds + settings.idleNanoseconds))
@@ -333,7 +374,8 @@ final class LoopThread<Logic: LoopLogic> {
     func drop(_ connection: SocketConnection) {
         guard connection.broker.hostIndex >= 0 else { return }
         forget(connection)
-        if let handshake = connection.handshake.take() {
+        let (handshake, session) = (connection.handshake, connection.release())
+        if let handshake {
             _ = nt_epoll_remove(epoll, connection.descriptor)
             return handshake.abandon()
         }
@@ -341,23 +383,25 @@ final class LoopThread<Logic: LoopLogic> {
             var reset = linger(l_onoff: 1, l_linger: 0)
             setsockopt(connection.descriptor, SOL_SOCKET, SO_LINGER, &reset, socklen_t(MemoryLayout<linger>.size))
         }
-        if let session = connection.tls.take() { endSession(session, of: connection) }
+        if let session { endSession(session, of: connection) }
         close(connection.descriptor)
     }
 
     /// Releases everything of a connection but its socket and TLS session.
     func forget(_ connection: SocketConnection) {
-        connection.broker.hostIndex = -1
+        detach(connection)
         logic.closed(connection.broker)
+        connection.limits?.release(connection.broker.peer)
+    }
+
+    private func detach(_ connection: SocketConnection) {
+        connection.broker.hostIndex = -1
         connections.remove(connection)
         watched.remove(socket: connection.descriptor)
-        if connection.storage.count > 0 { pool.give(connection.storage) }
-        connection.storage = UnsafeMutableRawBufferPointer(start: nil, count: 0)
-        connection.keptCount = 0
-        connection.elsewhereBytes = 0
+        connection.input.release(to: &pool)
+        connection.charge.forwardedBytes = 0
         account(connection, isFrameOver: true)
         charge(connection, unauthenticatedBytes: 0)
-        connection.limits?.release(connection.broker.peer)
     }
 
     /// Watches the socket for what can be done with it just now.
@@ -366,7 +410,7 @@ final class LoopThread<Logic: LoopLogic> {
         let isUnknown = connection.broker.awaitsAuthentication || connection.greetBy != nil
         charge(connection, unauthenticatedBytes: isUnknown ? connection.bufferedBytes : 0)
         var interest: UInt32 = 0
-        if connection.awaitsPlace {
+        if connection.charge.isWaiting {
             interest |= NT_PEER_CLOSED  // Of one that is read the end is read too.
         } else if connection.broker.wantsRead, finishBy == nil {
             interest |= NT_READABLE
@@ -377,7 +421,7 @@ final class LoopThread<Logic: LoopLogic> {
         } else if connection.broker.throttledUntil != nil, !connection.hasPeerClosed {
             interest |= NT_PEER_CLOSED
         }
-        if connection.isBlocked { interest |= NT_WRITABLE }
+        if connection.sending.isBlocked { interest |= NT_WRITABLE }
         guard interest != connection.interest else { return }
         connection.interest = interest
         if nt_epoll_modify(epoll, connection.descriptor, interest, connection.key.word) != 0 {
@@ -408,7 +452,7 @@ final class LoopThread<Logic: LoopLogic> {
         watched.set(listeners: [])
         acceptor?.close()
         acceptor = nil
-        dropDials()
+        dialer.cancelAll()
         for connection in connections.all { finishConnection(connection) }
     }
 

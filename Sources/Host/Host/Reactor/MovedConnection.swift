@@ -11,6 +11,8 @@ struct MovedConnection: Sendable {
     let memory: RequestMemory?
     let transport: TransportSecurity
     let usage: ConnectionUsage
+    /// Read from the socket, and not yet handled.
+    let received: [UInt8]
     /// The sending loop keeps no reference to it.
     nonisolated(unsafe) let tls: TLSSession?
 }

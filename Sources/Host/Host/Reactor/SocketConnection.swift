@@ -1,12 +1,26 @@
 import BrokerRuntime
 import CLinux
 import Glibc
-import Ports
 import TLS
 import Vocabulary
 
 /// A connection's socket and what was read from it and not consumed yet. Confined to its loop.
 final class SocketConnection {
+    /// A handshake ends in `tls`, or in `plaintext` if the listener allows both.
+    enum Transport {
+        /// Requests are neither read nor sent.
+        case handshaking(ServerHandshake)
+        case plaintext
+        case tls(TLSSession)
+        /// The socket is closed, or belongs to another loop.
+        case released
+
+        init(_ session: TLSSession?) { self = session.map(Transport.tls) ?? .plaintext }
+    }
+
+    /// How many bytes one connection may read or send in a turn, while others wait.
+    static let turnBytesMax: Int = 1 << 20
+
     let descriptor: Int32
     let key: ConnectionKey
     let broker: BrokerConnection
@@ -15,10 +29,7 @@ final class SocketConnection {
     /// Bounds what its frames take; nil: they are as long as the logic lets them be.
     let memory: RequestMemory?
 
-    /// Nil: plaintext, or the handshake is not complete.
-    var tls: TLSSession?
-    /// While set, the logic's bytes are neither read nor sent.
-    var handshake: ServerHandshake?
+    private var transport: Transport
     /// Nothing has been received yet.
     var isNew = true
     /// Accepted on a controller listener, and its first frame has not yet shown which protocol it speaks.
@@ -28,25 +39,13 @@ final class SocketConnection {
     /// It is in the loop's `bufferedInputQueue`.
     var isQueuedToRead = false
 
-    /// Bytes of frames not consumed: `storage[..<keptCount]`. Nothing is kept between whole frames.
-    var storage = UnsafeMutableRawBufferPointer(start: nil, count: 0)
-    var keptCount = 0
-    /// Its last frame was large: the next one's header is read alone, so that the frame goes to its place
-    /// without a copy.
-    var expectsLarge = false
+    var input = FrameBuffer()
     /// Nil until the peer has pipelined requests.
     var waiting: CoalescedReads.Waiting?
 
     /// Its charge in `AuthenticationMemory`.
     var unauthenticatedBytes = 0
-    /// What it has taken of `memory`.
-    var takenBytes = 0
-    /// The length of the frame in hand, when there is a place for all of it; else 0.
-    var placeBytes = 0
-    /// It is not read until there is a place.
-    var awaitsPlace = false
-    /// Bytes of a request that another loop has in hand.
-    var elsewhereBytes = 0
+    var charge = MemoryCharge()
     /// How much of the frame in hand had come at the last look; nil: it was not there.
     var seenCount: Int?
     /// Closed at that point unless a whole frame has come.
@@ -56,12 +55,7 @@ final class SocketConnection {
 
     /// What epoll watches it for.
     var interest: UInt32 = NT_READABLE
-    /// The socket took less than was offered; epoll tells when it takes more.
-    var isBlocked = false
-    /// A cold range is on its way to the page cache.
-    var isWarming = false
-    /// The range that was warmed last: it is sent even when the page cache has lost it again.
-    var warmed: (file: FileID, end: Int64)?
+    var sending = SocketSender.State()
     /// It stands in the loop's list of connections to go on sending to in the next turn.
     var isQueued = false
     /// When bytes last moved, either way.
@@ -69,8 +63,9 @@ final class SocketConnection {
 
     init(
         descriptor: Int32, key: ConnectionKey, broker: BrokerConnection, limits: ConnectionLimits?,
-        memory: RequestMemory?, now: Instant
+        memory: RequestMemory?, transport: Transport = .plaintext, now: Instant
     ) {
+        self.transport = transport
         self.descriptor = descriptor
         self.key = key
         self.broker = broker
@@ -79,10 +74,24 @@ final class SocketConnection {
         lastActive = now
     }
 
-    /// Open and readable, with no request, response or memory in use.
-    var isIdle: Bool {
+    var tls: TLSSession? { if case .tls(let session) = transport { session } else { nil } }
+    var handshake: ServerHandshake? { if case .handshaking(let handshake) = transport { handshake } else { nil } }
+
+    func endHandshake(with session: TLSSession?) {
+        invariant(handshake != nil, "a connection ended a handshake that it had not begun")
+        transport = Transport(session)
+    }
+
+    /// - Returns: the TLS session, which now belongs to the caller.
+    func release() -> TLSSession? {
+        defer { transport = .released }
+        return tls
+    }
+
+    /// Open and readable, with no request or response in progress.
+    var canMove: Bool {
         broker.hostIndex >= 0 && broker.wantsRead && !broker.hasRepliesOutstanding && broker.output.isEmpty
-            && storage.count == 0 && takenBytes == 0 && !broker.awaitsAuthentication && handshake == nil && !hasUnsentRecords
+            && !broker.hasRequestElsewhere && !charge.isWaiting && !hasPeerClosed && !broker.awaitsAuthentication && handshake == nil && !hasUnsentRecords
     }
 
     /// It has not greeted or not authenticated yet, so a new connection may take its place.
@@ -91,14 +100,12 @@ final class SocketConnection {
     /// Whether closing it now would lose a request or a response.
     var hasWorkLeft: Bool {
         var byte: UInt8 = 0
-        return keptCount > 0 || broker.hasRepliesOutstanding || !broker.output.isEmpty || hasUnsentRecords
+        return input.count > 0 || broker.hasRepliesOutstanding || !broker.output.isEmpty || hasUnsentRecords
             || tls?.hasBufferedInput == true || recv(descriptor, &byte, 1, Int32(MSG_PEEK | MSG_DONTWAIT)) > 0
     }
 
     /// Output that has left `broker.output` is encrypted, and waits for the socket.
     var hasUnsentRecords: Bool { tls?.hasUnsentOutput ?? false }
 
-    var bufferedBytes: Int { storage.count + broker.output.byteCount + (tls?.bufferedBytes ?? 0) }
-
-    var kept: UnsafeMutableRawBufferPointer { UnsafeMutableRawBufferPointer(rebasing: storage[..<keptCount]) }
+    var bufferedBytes: Int { input.capacity + broker.output.byteCount + (tls?.bufferedBytes ?? 0) }
 }

@@ -1,6 +1,7 @@
 import Glibc
 import HTTPClients
 import Ports
+import StoreConfiguration
 
 /// The shared AWS configuration and credentials files.
 struct Profiles {
@@ -27,7 +28,8 @@ struct Profiles {
     func services(_ name: String) -> [String: String]? { sections["services " + name] }
 
     var region: String {
-        self[selected]?["region"].flatMap { S3Settings.isRegion($0) ? $0 : nil } ?? "us-east-1"
+        self[selected]?["region"].flatMap { S3Settings.isRegion($0) ? $0 : nil }
+            ?? S3Properties.standardRegion
     }
 
     private mutating func add(_ text: String, isConfig: Bool) {

@@ -1,10 +1,10 @@
+import Configuration
 import HTTPClients
 import Ports
+import StoreConfiguration
 
 /// `remote.storage.s3.proxy`. The environment counts only on request, since it may be meant for other programs.
 struct ProxySettings: Sendable {
-    static let name: String = "remote.storage.s3.proxy"
-
     private var secure: HTTPProxy?
     private var plain: HTTPProxy?
     /// Hosts and domains, without a leading dot.
@@ -26,7 +26,7 @@ struct ProxySettings: Sendable {
         }
         func variable(_ name: String) -> String? { environment[name.lowercased()] ?? environment[name] }
         guard value == "environment" else {
-            secure = try parse(value, Self.name)
+            secure = try parse(value, S3Properties.proxy.name)
             plain = secure
             return
         }

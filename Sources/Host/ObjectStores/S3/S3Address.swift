@@ -1,5 +1,6 @@
 import HTTPClients
 import Ports
+import StoreConfiguration
 
 /// Where a bucket's requests go: by the properties, the environment, or the AWS profile, in that order.
 struct S3Address: Sendable {
@@ -21,7 +22,7 @@ struct S3Address: Sendable {
         } else {
             endpoint = settings.endpoint
         }
-        region = settings.region ?? profiles?.region ?? "us-east-1"
+        region = settings.region ?? profiles?.region ?? S3Properties.standardRegion
         switch settings.addressingStyle ?? profile["s3.addressing_style"] {
         case "virtual": isVirtualHosted = true
         case "path": isVirtualHosted = false

@@ -1,5 +1,7 @@
+import Configuration
 import HTTPClients
 import Ports
+import StoreConfiguration
 
 /// The `remote.storage.s3.*` properties, with the AWS environment variables as their defaults.
 struct S3Settings: Sendable {
@@ -16,30 +18,27 @@ struct S3Settings: Sendable {
 
     init(property: (String) -> String?, environment all: [String: String]) throws(ObjectError) {
         let environment = all.filter { !$0.value.isEmpty }
-        func setting(_ name: String, _ variables: String...) -> (name: String, value: String)? {
-            property(name).map { (name, $0) }
+        func setting(_ declared: Setting<String?>, _ variables: String...) -> (name: String, value: String)? {
+            property(declared.name).map { (declared.name, $0) }
                 ?? variables.compactMap { name in environment[name].map { (name, $0) } }.first
         }
         self.environment = environment
-        if let (name, value) = setting(
-            "remote.storage.s3.endpoint", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
-        {
+        if let (name, value) = setting(S3Properties.endpoint, "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") {
             endpoint = try HTTPURL(base: value, setting: name)
         } else {
             endpoint = nil
         }
-        let region = setting("remote.storage.s3.region", "AWS_REGION", "AWS_DEFAULT_REGION")
+        let region = setting(S3Properties.region, "AWS_REGION", "AWS_DEFAULT_REGION")
         if let region, !Self.isRegion(region.value) {
             throw ObjectError(.refused, "\(region.name) must be the name of a region, such as eu-west-1")
         }
         self.region = region?.value
-        authoritiesPath = setting("remote.storage.s3.ca.location", "AWS_CA_BUNDLE")?.value
-        proxies = try ProxySettings(property(ProxySettings.name), environment: environment)
-        addressingStyle = try Self.choice(
-            "remote.storage.s3.addressing.style", of: ["path", "virtual"], property)
+        authoritiesPath = setting(S3Properties.caLocation, "AWS_CA_BUNDLE")?.value
+        proxies = try ProxySettings(setting(S3Properties.proxy)?.value, environment: environment)
+        addressingStyle = try Self.choice(setting(S3Properties.addressingStyle), of: ["path", "virtual"])
         let method = try Self.choice(
-            "remote.storage.s3.encryption", of: ["AES256", "aws:kms", "aws:kms:dsse"], property)
-        let keyID = property("remote.storage.s3.kms.key.id")
+            setting(S3Properties.encryption), of: ["AES256", "aws:kms", "aws:kms:dsse"])
+        let keyID = setting(S3Properties.kmsKeyID)?.value
         guard
             keyID.map({ method?.hasPrefix("aws:kms") == true && Text.isWord($0, punctuation: "-_:/.") })
                 ?? true
@@ -54,10 +53,10 @@ struct S3Settings: Sendable {
         ].compactMapValues { $0 }
     }
 
-    private static func choice(_ name: String, of choices: [String], _ property: (String) -> String?)
+    private static func choice(_ setting: (name: String, value: String)?, of choices: [String])
         throws(ObjectError) -> String?
     {
-        guard let value = property(name) else { return nil }
+        guard let (name, value) = setting else { return nil }
         guard choices.contains(value) else {
             throw ObjectError(.refused, "\(name) must be one of \(choices.joined(separator: ", "))")
         }

@@ -125,6 +125,7 @@ function xAxis(axis, points) {
     return ["Run", { type: "linear", min: -0.5, max: end + 0.5, offset: false, afterBuildTicks, ticks }];
   }
   if (axis === "round") return ["Round", { type: "linear", min: 1, max: end, ticks: { precision: 0 } }];
+  if (axis === "rate") return ["Records/s", { type: "linear", min: 0, ticks: { callback: formatTick } }];
   if (axis === "time") {
     // A run ends slightly after its duration, which would add a tick.
     const ticks = { callback: formatTick, maxTicksLimit: 11, includeBounds: false };

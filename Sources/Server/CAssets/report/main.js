@@ -41,6 +41,8 @@ function warnings(subjects) {
     ]),
     ...about("The run had errors. See the table of errors below.", (subject) =>
       allRuns(subject).some((run) => failedOf(run) > 0 || Object.keys(run.errors ?? {}).length > 0)),
+    ...subjects.flatMap((subject) => (subject.typical.warnings ?? []).flatMap((/** @type {string} */ text) =>
+      about(`Warning: ${text}.`, (other) => other === subject))),
     ...about("The run was interrupted.", (subject) => subject.typical.interrupted),
     ...about("The comparison stopped before its last round.", ({ comparison, runs }) =>
       runs.length < Number(comparison?.options?.rounds)),
@@ -56,6 +58,7 @@ function plotSections(subjects) {
   const rounds = subjects.some((subject) => subject.runs.length > 1)
     ? "Solid lines show each side's round with the median throughput, and faint lines its other rounds." : "";
   const groups = [
+    { title: "Capacity", plots: capacityPlots(subjects), text: "Each point is a trial. The other plots show the last run." },
     { title: "Throughput", plots: throughputPlots(subjects), text: rounds },
     { title: "Latency", plots: latencyPlots(subjects), text: `${latencyMeaning(subjects)} ${rounds}` },
   ]

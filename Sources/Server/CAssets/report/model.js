@@ -11,6 +11,7 @@
  * @property {number[]} [records]
  * @property {number[]} [operations]
  * @property {number[]} [bytes]
+ * @property {number[]} [backlog]
  * @property {number[]} failed
  * @property {any} [latencyMs]
  *

@@ -10,7 +10,7 @@
  * @typedef {object} Plot
  * @property {string} id
  * @property {string} title
- * @property {"time" | "percentile" | "round" | "run"} axis A plot by run has a bar for each line.
+ * @property {"time" | "percentile" | "round" | "run" | "rate"} axis A plot by run has a bar for each line.
  * @property {string} unit
  * @property {Line[]} lines
  */
@@ -81,6 +81,11 @@ function throughputPlots(subjects) {
     { id: "bytes", title: "Bytes over time", axis: "time", unit: "MB/s", lines: lines((s) => s.bytes, 1e6) },
     { id: "failed", title: "Failures over time", axis: "time", unit, lines: hasFailures ? lines((s) => s.failed, 1) : [] },
     {
+      id: "backlog", title: "Backlog over time", axis: "time", unit: "records",
+      lines: subjects.filter(({ typical }) => typical.kind === "run").flatMap((subject) =>
+        roundLines(subject, styleOf(subject), (run) => overTime(run, run.series?.backlog))),
+    },
+    {
       id: "rate-rounds", title: "Throughput by round", axis: "round", unit,
       lines: subjects.map((subject) => ({ ...styleOf(subject), points: byRound(subject, rateOf), hasMarkers: true })),
     },
@@ -134,6 +139,28 @@ function latencyPlots(subjects) {
 }
 
 /**
+ * The trials of a search in the order of their target rates, and each latency target as a level line.
+ * @param {Subject[]} subjects @returns {Plot[]}
+ */
+function capacityPlots(subjects) {
+  /** @param {Result} run @returns {Point[]} */
+  const trials = (run) =>
+    [...(run.capacity?.trials ?? [])].sort((a, b) => a.targetRecordsPerSecond - b.targetRecordsPerSecond).map((trial) => {
+      const verdict = trial.problem ?? (trial.confirmation ? "confirmed" : "held");
+      const caption = `Target of ${fixed(trial.targetRecordsPerSecond, 0)} records/s: ${verdict}`;
+      return { x: trial.recordsPerSecond, y: trial.p99 ?? null, caption };
+    });
+  const lines = subjects.flatMap((subject) => roundLines(subject, styleOf(subject), trials))
+    .map((line) => ({ ...line, hasMarkers: true }));
+  const end = highest(lines.flatMap(({ points }) => points.map(({ x }) => x)));
+  const targets = distinct(subjects.map(({ typical }) => typical.capacity?.p99TargetMs)).filter(Boolean).map((y) =>
+    ({ name: `Target: ${y} ms`, color: subjects.length, dash: 1, points: [0, end].map((x) => ({ x, y, caption: "" })) }));
+  return withData([
+    { id: "capacity", title: "p99 latency by throughput", axis: "rate", unit: "ms", lines: [...lines, ...targets] },
+  ]);
+}
+
+/**
  * What the latency of each subject measures.
  * @param {Subject[]} subjects
  */
@@ -145,7 +172,7 @@ function latencyMeaning(subjects) {
       return run.options?.delaySeconds ? "from a task's due time to its delivery" : "from a task's delivery to its confirmed accept";
     }
     const start = run.options?.rate ? "a record's scheduled send time" : "sending a record";
-    const end = run.kind === "end-to-end" ? "its delivery to a consumer"
+    const end = run.kind === "end-to-end" || run.latencyMs?.of === "end to end" ? "its delivery to a consumer"
       : run.acknowledged === false ? "sending it" : "its acknowledgement";
     return `from ${start} to ${end}${run.options?.rate ? "" : ", which without a target rate is mostly queueing"}`;
   });

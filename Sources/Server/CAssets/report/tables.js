@@ -27,10 +27,12 @@ function metricsOf(subjects) {
     })),
   );
   return [
+    field("Capacity", "records/s", "capacity.recordsPerSecond"),
     field("Throughput", "MB/s", "mbPerSecond"),
     field("Throughput", "records/s", "recordsPerSecond"),
     field("Throughput", "operations/s", "operationsPerSecond"),
     ...latencies,
+    field("Backlog drained in", "s", "backlog.drainSeconds"),
     field("Broker CPU", "s/GB", "broker.cpuSecondsPerGB"),
     field("Broker CPU", "s/million records", "broker.cpuSecondsPerMillionRecords"),
     field("Broker CPU", "s/million operations", "broker.cpuSecondsPerMillionOperations"),
@@ -40,6 +42,8 @@ function metricsOf(subjects) {
     { ...field("Measured time", "s", "seconds"), isCount: true },
     { ...field("Records", "", "records"), isCount: true },
     { ...field("Operations", "", "operations"), isCount: true },
+    ...["scheduled", "acknowledged", "unfinished", "lost", "unread", "repeated", "reordered"].map((name) =>
+      ({ ...field(`Whole run: ${name}`, "", `books.${name}`), isCount: true })),
   ].filter((metric) => subjects.some((subject) => summarize(subject.runs.map(metric.value))));
 }
 
@@ -142,6 +146,10 @@ const SETTING_TITLES = new Map(Object.entries({
   nodes: "Znodes per client", path: "Parent znode",
   consumers: "Consumers", fetchBytes: "Fetch size|bytes", partitionBytes: "Fetch size per partition|bytes",
   fetchMinBytes: "Minimum fetch size|bytes", fetchWaitMs: "Fetch wait|ms", verify: "Verify checksums",
+  name: "Workload name", driver: "Driver", replicationFactor: "Replication factor", generators: "Generators",
+  producersPerTopic: "Producers per topic", keyDistributor: "Keys", bufferBytes: "Producer buffer|bytes",
+  subscriptionsPerTopic: "Groups per topic", consumersPerSubscription: "Consumers per group",
+  groupProtocol: "Group protocol", commit: "Commits", backlogRecords: "Backlog records", durationSeconds: "Duration|s",
   warmupSeconds: "Warm-up|s",
   scenario: "Scenario", rounds: "Rounds", warmupRounds: "Warm-up rounds", sync: "Sync before each run",
 }));

@@ -112,10 +112,8 @@ package final class APIAccess: Sendable {
 
     /// Whether the caller may read znodes that everybody on the ZooKeeper port may read.
     package func mayReadZnodes(_ caller: Caller) -> Bool {
-        let isPortClosed =
-            !broker.config.zookeeper.security.requiredSchemes.isEmpty
-            || policy.authenticates(ZooKeeperSettings.listenerName, clientAuth: ["required"])
-        return !isPortClosed || caller.principal.flatMap { broker.config.authorizer?.isSuperUser($0) } == true
+        !policy.refusesAnonymousZooKeeperClients
+            || caller.principal.flatMap { broker.config.authorizer?.isSuperUser($0) } == true
     }
 
     private var image: ClusterImage {

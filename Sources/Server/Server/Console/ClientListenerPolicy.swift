@@ -3,15 +3,21 @@ import BrokerRuntime
 import Configuration
 import Metadata
 import Partitions
+import Znodes
 
 /// How the Kafka listeners authenticate clients. The HTTP port follows them, so that it is never a way around them.
 struct ClientListenerPolicy: Sendable {
     private let broker: Broker
     private let listeners: [String]
+    private let zookeeper: ZooKeeperSecurity
 
-    init(_ broker: Broker, listeners: [String]) {
-        self.broker = broker
-        self.listeners = listeners
+    init(_ broker: Broker, listeners: [String], zookeeper: ZooKeeperSecurity) {
+        (self.broker, self.listeners, self.zookeeper) = (broker, listeners, zookeeper)
+    }
+
+    var refusesAnonymousZooKeeperClients: Bool {
+        !zookeeper.requiredSchemes.isEmpty
+            || authenticates(ZnodeProperties.listenerName, clientAuth: ["required"])
     }
 
     /// There is an authorizer, or some listener asks for credentials.

@@ -41,7 +41,8 @@ struct HTTPRoutes {
         let listeners = (broker.config.isControllerOnly ? settings.controllerListeners : settings.listeners)
             .map(\.name)
         authenticator = HTTPAuthenticator(broker.config.security, clientListeners: listeners)
-        (policy, audit) = (ClientListenerPolicy(broker, listeners: listeners), HTTPAudit(logger))
+        policy = ClientListenerPolicy(broker, listeners: listeners, zookeeper: settings.zookeeperSecurity)
+        audit = HTTPAudit(logger)
         configs = broker.config.effective(in: ClusterImage())
     }
 

@@ -32,7 +32,8 @@ extension MetricsPage {
         counter("broker_connections_opened_total", "Connections accepted.", sum(\.connectionsOpened))
         counter("broker_connections_closed_total", "Connections closed.", sum(\.connectionsClosed))
         counter(
-            "broker_connections_moved_total", "Connections moved to the data loop of their coordinator.",
+            "broker_connections_moved_total",
+            "Connections moved to another data loop, for their coordinator or by load.",
             sum(\.connectionsMoved))
         counter(
             "broker_connections_refused_total",
@@ -53,6 +54,10 @@ extension MetricsPage {
         counter(
             "broker_copied_bytes_total", "Record batch bytes replicated from partition leaders.",
             sum(\.copiedBytes))
+        counter(
+            "broker_streamed_bytes_total",
+            "Record batch bytes that leaders sent on replication streams, without Fetch.",
+            sum(\.streamedBytes))
         counter(
             "broker_committed_records_truncated_total",
             "Committed records that replicas on this broker truncated. Those that may have been committed count too.",

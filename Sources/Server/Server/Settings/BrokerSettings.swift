@@ -11,6 +11,7 @@ package import ObjectStores
 import Partitions
 import Platform
 import SchemaConfiguration
+import SecurityConfiguration
 import Vocabulary
 import Znodes
 
@@ -27,6 +28,7 @@ package struct BrokerSettings: Sendable {
     /// As the other replicas are told; nil: there is none.
     package var controllerAdvertised: Listener?
     package var zookeeperListeners: [Listener]
+    var zookeeperSecurity: ZooKeeperSecurity
     package var logDirs: [String]
     /// Where the journals of these lie, one for each.
     var journalDirs: [String]
@@ -71,8 +73,8 @@ package struct BrokerSettings: Sendable {
         reader.checkAll()
         nodeID = reader.nodeID()
         clusterID = reader[NodeProperties.clusterID]
-        let all = reader.listeners("listeners") ?? []
-        let told = reader.listeners("advertised.listeners") ?? all
+        let all = reader.listeners(NetworkProperties.listeners.name) ?? []
+        let told = reader.listeners(NetworkProperties.advertisedListeners.name) ?? all
         let forReplicas = reader[QuorumProperties.controllerListenerNames].map { $0.uppercased() }
         let isBroker = reader[QuorumProperties.processRoles].contains("broker")
         // A controller-only node serves no clients, and ignores their listeners.
@@ -81,7 +83,7 @@ package struct BrokerSettings: Sendable {
         controllerListeners = all.filter { forReplicas.contains($0.name) }
         controllerAdvertised = Self.first(forReplicas, of: told) ?? Self.first(forReplicas, of: all).map(Self.withoutWildcard)
         zookeeperListeners = reader.addresses(
-            "zookeeper.listeners", listener: ZooKeeperSettings.listenerName, like: "127.0.0.1:2181")
+            "zookeeper.listeners", listener: ZnodeProperties.listenerName, like: "127.0.0.1:2181")
         let dirs = reader.list("log.dirs")
         logDirs = dirs.isEmpty ? reader[LogProperties.dir] : dirs
         let journals = reader.list("log.journal.dirs")
@@ -92,7 +94,7 @@ package struct BrokerSettings: Sendable {
         backlog = Int32(clamping: reader[NetworkProperties.socketListenBacklogSize])
         connectionsMax = reader[NetworkProperties.maxConnections]
         connectionsPerAddressMax = reader[NetworkProperties.maxConnectionsPerIP]
-        connectionsPerAddressOverrides = reader.counts("max.connections.per.ip.overrides")
+        connectionsPerAddressOverrides = reader.counts(NetworkProperties.maxConnectionsPerIPOverrides.name)
 
         recoveryThreads = max(
             Self.cores, min(64, reader[LogProperties.numRecoveryThreadsPerDataDir] * logDirs.count))
@@ -121,8 +123,8 @@ package struct BrokerSettings: Sendable {
         let security = SecurityReader(properties)
         var sasl = SASLSettingsReader(properties)
         let dialed = [
-            protocols.interBrokerListener.map { ($0, "sasl.mechanism.inter.broker.protocol") },
-            controllerListener.map { ($0, "sasl.mechanism.controller.protocol") },
+            protocols.interBrokerListener.map { ($0, SecurityProperties.mechanismInterBrokerProtocol) },
+            controllerListener.map { ($0, SecurityProperties.mechanismControllerProtocol) },
         ]
         broker.security = security.read(protocols, dialed: dialed.compactMap { $0 }, &sasl, &reader)
         broker.security.controllerListener = controllerListener ?? ""
@@ -133,10 +135,13 @@ package struct BrokerSettings: Sendable {
         let tls = TLSListenerSettings.all(properties, listening: listening, protocols: protocols, reader: &reader)
         self.tls = tls
         broker.quotas.stopwatch = { SystemClock.instant().nanoseconds }
-        broker.tailBytesMax = min(broker.tailBytesMax, Int(HostResources.current.memoryBytes / 16))
         broker.quorum = reader.quorum(of: broker.nodeID, listensAt: controllerAdvertised)
-        broker.zookeeper = reader.zookeeper()
+        reader.checkZooKeeper()
+        zookeeperSecurity = reader.zooKeeperSecurity()
         for property in properties.properties { broker.properties[property.name] = property.value }
+        broker.journalFollowsThroughput = broker.properties[LogProperties.journalMaxBytes.name] == nil
+        if broker.properties[LogProperties.tailMaxBytes.name] == nil { broker.tailBytesMax = max(broker.tailBytesMax, min(Self.cores, 32) * (8 << 20)) }
+        broker.tailBytesMax = min(broker.tailBytesMax, Int(HostResources.current.memoryBytes / 16))
         self.broker = broker
         configured = broker.properties
         let limited = (listeners + controllerListeners).map(\.name)
@@ -197,10 +202,10 @@ package struct BrokerSettings: Sendable {
         if isBroker, listeners.isEmpty, !controllerListeners.isEmpty {
             reader.add("listeners", "no client listener is set; add one that is not in controller.listener.names")
         }
-        if forReplicas.contains(ZooKeeperSettings.listenerName) {
+        if forReplicas.contains(ZnodeProperties.listenerName) {
             reader.add(
                 "controller.listener.names",
-                "\(ZooKeeperSettings.listenerName) is reserved for zookeeper.listeners; choose another name")
+                "\(ZnodeProperties.listenerName) is reserved for zookeeper.listeners; choose another name")
         }
         for listener in told
         where isBroker && !(listeners + controllerListeners).contains(where: { $0.name == listener.name }) {

@@ -10,9 +10,9 @@ struct DeclaredListeners {
 
     init(_ properties: Properties) {
         var reader = SettingsReader(properties)
-        all = reader.listeners("listeners") ?? []
+        all = reader.listeners(NetworkProperties.listeners.name) ?? []
         controllerNames = reader[QuorumProperties.controllerListenerNames].map { $0.uppercased() }
-        protocols = reader.pairs("listener.security.protocol.map")
+        protocols = reader.pairs(NetworkProperties.listenerSecurityProtocolMap.name)
     }
 
     /// The listeners that this node opens or dials. ZooKeeper's and HTTP count once they have a protocol.

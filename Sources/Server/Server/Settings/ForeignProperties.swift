@@ -124,9 +124,9 @@ enum ForeignProperties {
                 "this client property does not secure a broker, and no listener uses that protocol; set it in listener.security.protocol.map"
         case "sasl.mechanism" where !DeclaredListeners(properties).usesSASL:
             return
-                "this client property does not secure a broker, and no listener uses SASL; see docs/security.md"
+                "this client property does not secure a broker, and no listener uses SASL; see docs/operate/security.md"
         case "ssl.enabled.mechanisms" where !DeclaredListeners(properties).usesTLS:
-            return "it does not secure a broker, and no listener uses TLS; see docs/tls.md"
+            return "it does not secure a broker, and no listener uses TLS; see docs/operate/tls.md"
         case "zookeeper.password", "zookeeper.user":
             if (properties["zookeeper.listeners"] ?? "").isEmpty { return nil }
             return "it does not secure zookeeper.listeners; set zookeeper.sasl.jaas.config instead"

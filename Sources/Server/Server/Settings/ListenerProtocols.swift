@@ -2,6 +2,7 @@ import Authentication
 import BrokerRuntime
 import Configuration
 import CoreProperties
+import Znodes
 
 /// The security protocol of each listener, and the listener that brokers use between each other.
 struct ListenerProtocols {
@@ -13,7 +14,7 @@ struct ListenerProtocols {
     private(set) var dialedOnly: String?
 
     init(clients: [Listener], controllers: [Listener], dialed: String?, _ reader: inout SettingsReader) {
-        let map = reader.pairs("listener.security.protocol.map")
+        let map = reader.pairs(NetworkProperties.listenerSecurityProtocolMap.name)
         for (name, text) in map.sorted(by: <) where SecurityProtocol(rawValue: text) == nil {
             let known = SecurityProtocol.allCases.map(\.rawValue).joined(separator: ", ")
             reader.add(
@@ -42,7 +43,7 @@ struct ListenerProtocols {
                 "other listeners are secured, but \(listener.name) has no protocol; add one, such as \(listener.name):SSL"
             )
         }
-        for name in [ZooKeeperSettings.listenerName, "HTTP"] where byListener[name] == nil {
+        for name in [ZnodeProperties.listenerName, "HTTP"] where byListener[name] == nil {
             byListener[name] = map[name].flatMap(SecurityProtocol.init)
             if self[name].usesSASL, !clients.contains(where: { $0.name == name }) {
                 reader.add(
@@ -58,8 +59,10 @@ struct ListenerProtocols {
 
     private func chooseInterBrokerListener(_ clients: [Listener], _ reader: inout SettingsReader) -> String? {
         if clients.isEmpty { return nil }
-        let property = "security.inter.broker.protocol"
-        let wanted = reader.text(property).flatMap(SecurityProtocol.init) ?? .plaintext
+        let setting = NetworkProperties.interBrokerProtocol
+        let property = setting.name
+        let wanted =
+            SecurityProtocol(rawValue: reader[setting]) ?? SecurityProtocol(rawValue: setting.defaultValue)!
         if let name = reader[NetworkProperties.interBrokerListenerName]?.uppercased() {
             if wanted != .plaintext, self[name] != wanted {
                 reader.add(

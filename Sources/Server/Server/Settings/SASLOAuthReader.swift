@@ -3,13 +3,13 @@ import Configuration
 import Metadata
 import Platform
 import Principals
-import SecurityAPIs
+import SecurityConfiguration
 import Vocabulary
 
 /// Reads the OAUTHBEARER settings of one listener. Listeners with equal settings share a key set or a token.
 struct SASLOAuthReader {
-    private static let keysURL: String = "sasl.oauthbearer.jwks.endpoint.url"
-    private static let tokenURL: String = "sasl.oauthbearer.token.endpoint.url"
+    private static let keysURL: Setting<String?> = SecurityProperties.jwksEndpointURL
+    private static let tokenURL: Setting<String?> = SecurityProperties.tokenEndpointURL
 
     let properties: SASLProperties
     let entry: JAASEntry?
@@ -17,8 +17,8 @@ struct SASLOAuthReader {
     // MARK: - Validating clients' tokens
 
     func validator(_ services: inout SASLServices) -> JWTValidator? {
-        let handler = properties.explicit("sasl.server.callback.handler.class")
-        if properties.explicit(Self.keysURL) != nil {
+        let handler = properties[SecurityProperties.serverCallbackHandlerClass]
+        if properties[Self.keysURL] != nil {
             if handler == SASLClassNames.unsecuredValidator {
                 properties.report(
                     Self.keysURL, "the unsecured callback handler checks no signature; remove one of the two")
@@ -27,9 +27,8 @@ struct SASLOAuthReader {
         }
         let expectsSignatures =
             SASLClassNames.validators.contains(handler ?? "")
-            || ["issuer", "audience"].contains {
-                properties.explicit("sasl.oauthbearer.expected.\($0)") != nil
-            }
+            || properties[SecurityProperties.expectedIssuer] != nil
+            || !properties[SecurityProperties.expectedAudience].isEmpty
         guard let entry, !expectsSignatures else {
             properties.report(Self.keysURL, "OAUTHBEARER needs the URL of the identity provider's key set")
             return nil
@@ -52,8 +51,8 @@ struct SASLOAuthReader {
         if !services.keySets.contains(where: { $0 === source }) { services.keySets.append(source) }
 
         var validator = JWTValidator(trust: .keys(source.keys))
-        validator.issuer = properties.explicit("sasl.oauthbearer.expected.issuer")
-        validator.audiences = properties.list("sasl.oauthbearer.expected.audience")
+        validator.issuer = properties[SecurityProperties.expectedIssuer]
+        validator.audiences = properties[SecurityProperties.expectedAudience]
         validator.clockSkewMs = properties.integer(SecurityProperties.clockSkewSeconds) * 1000
         validator.subjectClaim = properties[SecurityProperties.subClaimName]
         validator.scopeClaim = properties[SecurityProperties.scopeClaimName]
@@ -76,7 +75,8 @@ struct SASLOAuthReader {
             options["unsecuredValidatorRequiredScope"]?.exact.split(separator: " ") ?? []
         let skew = UInt32(options["unsecuredValidatorAllowableClockSkewMs"] ?? "0")
         if skew == nil {
-            properties.report("sasl.jaas.config", "unsecuredValidatorAllowableClockSkewMs must be 0 or more")
+            properties.report(
+                SecurityProperties.jaasConfig, "unsecuredValidatorAllowableClockSkewMs must be 0 or more")
         }
         validator.clockSkewMs = Int64(skew ?? 0)
         return validator
@@ -89,13 +89,13 @@ struct SASLOAuthReader {
     // MARK: - The broker's own token
 
     func login(_ services: inout SASLServices) -> SASLLogin? {
-        for name in ["file", "private.key.file"].map({ "sasl.oauthbearer.assertion.\($0)" })
-        where properties.explicit(name) != nil {
+        for setting in [SecurityProperties.assertionFile, SecurityProperties.assertionKeyFile]
+        where properties[setting] != nil {
             properties.report(
-                name, "JWT assertions are not supported; use a client id and secret, or a token file")
+                setting, "JWT assertions are not supported; use a client id and secret, or a token file")
         }
-        let handler = properties.explicit("sasl.login.callback.handler.class")
-        if properties.explicit(Self.tokenURL) != nil && handler != SASLClassNames.unsecuredLogin {
+        let handler = properties[SecurityProperties.loginCallbackHandlerClass]
+        if properties[Self.tokenURL] != nil && handler != SASLClassNames.unsecuredLogin {
             guard let settings = properties.endpoint(Self.tokenURL).map(tokenSettings) else { return nil }
             let source = services.tokens.first { $0.settings == settings } ?? OAuthTokenSource(settings)
             if !services.tokens.contains(where: { $0 === source }) { services.tokens.append(source) }
@@ -112,34 +112,34 @@ struct SASLOAuthReader {
                 token.text(nowMs: SystemClock.timestamp().milliseconds)
             }
         } catch {
-            properties.report("sasl.jaas.config", error.description)
+            properties.report(SecurityProperties.jaasConfig, error.description)
             return nil
         }
     }
 
     private func tokenSettings(_ endpoint: OAuthEndpoint) -> OAuthTokenSource.Settings {
         let options = entry?.options ?? [:]
-        let credentials = "sasl.oauthbearer.client.credentials.client."
         var settings = OAuthTokenSource.Settings(endpoint: endpoint)
-        settings.clientID = properties.explicit(credentials + "id") ?? options["clientId"] ?? ""
-        settings.clientSecret = properties.explicit(credentials + "secret") ?? options["clientSecret"] ?? ""
+        settings.clientID = properties[SecurityProperties.clientID] ?? options["clientId"] ?? ""
+        settings.clientSecret = properties[SecurityProperties.clientSecret] ?? options["clientSecret"] ?? ""
         if case .remote = endpoint, settings.clientID.isEmpty || settings.clientSecret.isEmpty {
             properties.report(
                 Self.tokenURL,
-                "the token endpoint needs \(credentials)id and \(credentials)secret, "
+                "the token endpoint needs \(SecurityProperties.clientID.name) and \(SecurityProperties.clientSecret.name), "
                     + "or the JAAS options clientId and clientSecret")
         }
-        settings.scope = properties.explicit("sasl.oauthbearer.scope") ?? options["scope"]
-        settings.encodesCredentials =
-            properties[SecurityProperties.headerUrlencode]
+        settings.scope = properties[SecurityProperties.scope] ?? options["scope"]
+        settings.encodesCredentials = properties[SecurityProperties.headerUrlencode]
         settings.tls = properties.providerTLS(entry)
         settings.timeoutMs =
-            properties.timeoutMs(SecurityProperties.loginConnectTimeoutMs)
-            + properties.timeoutMs(SecurityProperties.loginReadTimeoutMs)
+            properties.integer(SecurityProperties.loginConnectTimeoutMs)
+            + properties.integer(SecurityProperties.loginReadTimeoutMs)
         settings.retryBackoffMs = properties.integer(SecurityProperties.loginRetryBackoffMs)
         settings.retryBackoffMaxMs = properties.integer(SecurityProperties.loginRetryBackoffMaxMs)
-        settings.refreshWindowFactor = properties.fraction("sasl.login.refresh.window.factor", in: 0.5...1)
-        settings.refreshWindowJitter = properties.fraction("sasl.login.refresh.window.jitter", in: 0...0.25)
+        settings.refreshWindowFactor = properties.fraction(
+            SecurityProperties.loginRefreshWindowFactor, in: 0.5...1)
+        settings.refreshWindowJitter = properties.fraction(
+            SecurityProperties.loginRefreshWindowJitter, in: 0...0.25)
         settings.refreshMinPeriodMs =
             properties.integer(SecurityProperties.loginRefreshMinPeriodSeconds) * 1000
         settings.refreshBufferMs = properties.integer(SecurityProperties.loginRefreshBufferSeconds) * 1000
@@ -151,7 +151,7 @@ struct SASLOAuthReader {
         for (name, value) in entry?.options(prefixed: prefix) ?? [:] { extensions[name.text] = value }
         if !extensions.allSatisfy({ BearerMessage.isExtension(name: $0.key, value: $0.value) }) {
             properties.report(
-                "sasl.jaas.config",
+                SecurityProperties.jaasConfig,
                 "an extension needs a name of letters other than 'auth', and a printable value")
         }
         return extensions

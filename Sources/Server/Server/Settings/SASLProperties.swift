@@ -2,6 +2,7 @@ import Assembly
 import Authentication
 import Configuration
 import Metadata
+import SecurityConfiguration
 import TLS
 
 /// The `sasl.*` properties as one mechanism of one listener sees them: a value with both prefixes wins over one
@@ -20,50 +21,41 @@ final class SASLProperties: SettingSource {
         self.mechanism = mechanism
     }
 
-    /// The spellings of `name`, the most specific first.
-    func spellings(_ name: String) -> [String] {
-        let prefix = "listener.name.\(listener.lowercased())."
+    /// The spellings of its name, the most specific first.
+    private func spellings(_ definition: ConfigDefinition) -> [String] {
+        let (prefix, name) = ("listener.name.\(listener.lowercased()).", definition.name)
         return (mechanism.map { ["\(prefix)\($0.rawValue.lowercased()).\(name)"] } ?? []) + [
             prefix + name, name,
         ]
     }
 
     /// The operator's value. A blank one counts as not set.
-    func explicit(_ name: String) -> String? {
-        consulted.formUnion(spellings(name))
-        let value = spellings(name).lazy.compactMap { self.properties[$0] }.first.map {
+    func text(of definition: ConfigDefinition) -> String? {
+        consulted.formUnion(spellings(definition))
+        let value = spellings(definition).lazy.compactMap { self.properties[$0] }.first.map {
             ConfigDefinition.trimmed($0)
         }
         return value.flatMap { $0.isEmpty ? nil : String($0) }
     }
 
-    func text(_ name: String) -> String? { explicit(name) ?? ConfigCatalogue.broker[name]?.defaultValue }
-    func list(_ name: String) -> [String] { ConfigDefinition.list(text(name) ?? "") }
-
-    func text(of definition: ConfigDefinition) -> String? { explicit(definition.name) }
-
-    func integer(_ setting: Setting<Int64>) -> Int64 { checked(self[setting], of: setting.name) }
-
-    /// As in Kafka, these properties have no default, but a request needs a time limit.
-    func timeoutMs(_ setting: Setting<Int64?>) -> Int64 { checked(self[setting] ?? 10_000, of: setting.name) }
-
-    private func checked(_ value: Int64, of name: String) -> Int64 {
-        if value < 0 { report(name, "the value must not be negative") }
+    func integer(_ setting: Setting<Int64>) -> Int64 {
+        let value = self[setting]
+        if value < 0 { report(setting, "the value must not be negative") }
         return min(max(value, 0), 1 << 40)
     }
 
-    func fraction(_ name: String, in range: ClosedRange<Double>) -> Double {
-        if let value = text(name).flatMap({ Double($0) }), range.contains(value) { return value }
-        report(name, "the value must be between \(range.lowerBound) and \(range.upperBound)")
+    func fraction(_ setting: Setting<Double>, in range: ClosedRange<Double>) -> Double {
+        if range.contains(self[setting]) { return self[setting] }
+        report(setting, "the value must be between \(range.lowerBound) and \(range.upperBound)")
         return range.lowerBound
     }
 
-    func endpoint(_ name: String) -> OAuthEndpoint? {
-        guard let url = explicit(name) else { return nil }
+    func endpoint(_ setting: Setting<String?>) -> OAuthEndpoint? {
+        guard let url = self[setting] else { return nil }
         do {
             return try OAuthEndpoint(url)
         } catch {
-            report(name, error.description)
+            report(setting, error.description)
             return nil
         }
     }
@@ -74,14 +66,15 @@ final class SASLProperties: SettingSource {
         do {
             return try TLSSettings { options[$0] }
         } catch {
-            report("sasl.jaas.config", error.description)
+            report(SecurityProperties.jaasConfig, error.description)
             return TLSSettings()
         }
     }
 
     /// Blames the spelling that is in force, or the most specific one if none is set.
-    func report(_ name: String, _ message: String) {
-        problems.append((spellings(name).first { properties[$0] != nil } ?? spellings(name)[0], message))
+    func report(_ setting: any AnySetting, _ message: String) {
+        let names = spellings(setting.definition)
+        problems.append((names.first { properties[$0] != nil } ?? names[0], message))
     }
 
     // MARK: - JAAS
@@ -98,7 +91,7 @@ final class SASLProperties: SettingSource {
     /// static file. It ignores the other spellings, which serve as a last resort here.
     func loginEntries(javaOptions: String) -> [JAASEntry] {
         guard let module = mechanism.map(Self.loginModule) else { return [] }
-        let names = spellings("sasl.jaas.config")
+        let names = spellings(SecurityProperties.jaasConfig.definition)
         if properties[names[0]] != nil {
             consulted.insert(names[0])
             guard let entry = entry(names[0]) else { return [] }
@@ -157,19 +150,19 @@ enum SASLClassNames {
     static let logins: [String] = inBothPackages("OAuthBearerLoginCallbackHandler")
 
     static let byProperty: [String: [String]] = [
-        "sasl.server.callback.handler.class": validators + [unsecuredValidator]
+        SecurityProperties.serverCallbackHandlerClass.name: validators + [unsecuredValidator]
             + qualified(
                 "plain.internals.PlainServerCallbackHandler", "scram.internals.ScramServerCallbackHandler"),
-        "sasl.login.callback.handler.class": logins + [unsecuredLogin],
-        "sasl.client.callback.handler.class": qualified(
+        SecurityProperties.loginCallbackHandlerClass.name: logins + [unsecuredLogin],
+        SecurityProperties.clientCallbackHandlerClass.name: qualified(
             "authenticator.SaslClientCallbackHandler",
             "oauthbearer.internals.OAuthBearerSaslClientCallbackHandler"),
-        "sasl.login.class": qualified(
+        SecurityProperties.loginClass.name: qualified(
             "authenticator.DefaultLogin", "oauthbearer.internals.OAuthBearerRefreshingLogin"),
-        "sasl.oauthbearer.jwt.retriever.class": qualified(
+        SecurityProperties.jwtRetrieverClass.name: qualified(
             "oauthbearer.DefaultJwtRetriever", "oauthbearer.ClientCredentialsJwtRetriever",
             "oauthbearer.FileJwtRetriever"),
-        "sasl.oauthbearer.jwt.validator.class": qualified(
+        SecurityProperties.jwtValidatorClass.name: qualified(
             "oauthbearer.DefaultJwtValidator", "oauthbearer.BrokerJwtValidator"),
     ]
 

@@ -3,6 +3,7 @@ import Authentication
 import Configuration
 import CoreProperties
 import Metadata
+import SecurityConfiguration
 import Vocabulary
 
 /// Reads Kafka's `sasl.*` properties. Call `server` and `login` for the listeners that use SASL, then `finish`.
@@ -43,9 +44,9 @@ struct SASLSettingsReader {
     /// The credentials with which this broker connects to the listener of that name on other brokers.
     /// - Parameter mechanismProperty: `sasl.mechanism.inter.broker.protocol` or `sasl.mechanism.controller.protocol`.
     /// - Returns: nil if `finish` will report a problem.
-    mutating func login(mechanismProperty: String, listener: String) -> SASLLogin? {
+    mutating func login(mechanismProperty: Setting<String>, listener: String) -> SASLLogin? {
         let listenerView = makeView(listener, nil)
-        let name = listenerView.text(mechanismProperty) ?? ""
+        let name = listenerView[mechanismProperty]
         guard let mechanism = SASLMechanism(rawValue: name) else {
             report(unsupported: name, mechanismProperty, listenerView)
             return nil
@@ -64,7 +65,7 @@ struct SASLSettingsReader {
         else {
             if view.problems.isEmpty {
                 view.report(
-                    "sasl.jaas.config",
+                    SecurityProperties.jaasConfig,
                     "brokers log in to listener \(listener) with \(name); set it to "
                         + "\(SASLProperties.loginModule(of: mechanism)) required username=\"...\" password=\"...\";"
                 )
@@ -116,21 +117,21 @@ struct SASLSettingsReader {
 
     private mutating func mechanisms(of listener: String) -> [SASLMechanism] {
         let view = makeView(listener, nil)
-        let property = "sasl.enabled.mechanisms"
+        let setting = SecurityProperties.enabledMechanisms
         var mechanisms: [SASLMechanism] = []
-        for name in view.list(property) {
+        for name in view[setting] {
             guard let mechanism = SASLMechanism(rawValue: name) else {
-                report(unsupported: name, property, view)
+                report(unsupported: name, setting, view)
                 continue
             }
             if !mechanisms.contains(mechanism) { mechanisms.append(mechanism) }
         }
-        if view.list(property).isEmpty { view.report(property, "list at least one of \(Self.supported)") }
+        if view[setting].isEmpty { view.report(setting, "list at least one of \(Self.supported)") }
         return mechanisms
     }
 
-    private func report(unsupported name: String, _ property: String, _ view: SASLProperties) {
-        let what = view.explicit(property) == nil ? "the default, \(name)," : "'\(name)'"
+    private func report(unsupported name: String, _ property: any AnySetting, _ view: SASLProperties) {
+        let what = view.text(of: property.definition) == nil ? "the default, \(name)," : "'\(name)'"
         view.report(
             property, "\(what) is not supported on listener \(view.listener); choose from \(Self.supported)")
     }
@@ -140,7 +141,7 @@ struct SASLSettingsReader {
         for entry in entries { users.merge(entry.options(prefixed: "user_")) { first, _ in first } }
         if entries.isEmpty && view.problems.isEmpty {
             view.report(
-                "sasl.jaas.config",
+                SecurityProperties.jaasConfig,
                 "PLAIN needs users; set it to \(SASLProperties.loginModule(of: .plain)) required user_NAME=\"PASSWORD\";"
             )
         } else if users.isEmpty {
@@ -163,7 +164,7 @@ struct SASLSettingsReader {
         let prefix = property.name.dropLast(name.count).split(separator: ".").dropFirst(2).map(String.init)
         guard let listener = prefix.first else { return nil }
         let known =
-            reader.pairs("listener.security.protocol.map").keys
+            reader.pairs(NetworkProperties.listenerSecurityProtocolMap.name).keys
             + reader[QuorumProperties.controllerListenerNames]
         if !known.contains(where: { $0.lowercased() == listener }) {
             return "'\(listener)' is not the lowercase name of a listener in listener.security.protocol.map"

@@ -5,7 +5,7 @@ import Configuration
 import CoreProperties
 import Metadata
 import Principals
-import SecurityAPIs
+import SecurityConfiguration
 import Vocabulary
 
 /// Reads who may connect and what they may do. A security property that cannot be applied is a problem.
@@ -24,7 +24,7 @@ struct SecurityReader {
     /// - Parameter dialed: the listeners that this broker connects to on other brokers, each with the property
     ///   that names the mechanism for it.
     func read(
-        _ protocols: ListenerProtocols, dialed: [(listener: String, mechanismProperty: String)],
+        _ protocols: ListenerProtocols, dialed: [(listener: String, mechanismProperty: Setting<String>)],
         _ sasl: inout SASLSettingsReader, _ reader: inout SettingsReader
     ) -> SecuritySettings {
         var settings = SecuritySettings(reader)

@@ -14,7 +14,7 @@ struct SecurityWarnings {
             + [settings.httpListener, settings.registryListener].compactMap { $0 }
 
         add(
-            "Listeners beyond loopback are not encrypted; see docs/security.md.",
+            "Listeners beyond loopback are not encrypted; see docs/operate/security.md.",
             all.filter { !Self.isLoopback($0.host) && !security[$0.name].securityProtocol.usesTLS })
         add(
             "Listeners still accept plaintext; remove allow.plaintext when all peers are secured.",

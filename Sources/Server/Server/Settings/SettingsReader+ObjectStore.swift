@@ -3,6 +3,7 @@ import Configuration
 import CoreProperties
 import ObjectStores
 import Ports
+import StoreConfiguration
 
 extension SettingsReader {
     /// Nil without tiered storage.
@@ -21,7 +22,7 @@ extension SettingsReader {
         guard isEnabled, !url.isEmpty else { return nil }
         do {
             return try StoreSettings(
-                url: url, timeoutMs: self[NodeProperties.remoteStorageTimeoutMs], property: { text($0) },
+                url: url, timeoutMs: self[S3Properties.requestTimeoutMs], property: { text($0) },
                 environment: ContainerEnvironment.processVariables)
         } catch {
             add(NodeProperties.remoteStorageURL.name, error.description)

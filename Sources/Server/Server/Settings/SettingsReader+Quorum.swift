@@ -97,8 +97,8 @@ extension SettingsReader {
             || (loopback.contains(a.host) && (b.host.isEmpty || loopback.contains(b.host)))
     }
 
-    mutating func zookeeper() -> ZooKeeperSettings {
-        var settings = ZooKeeperSettings(self)
+    mutating func checkZooKeeper() {
+        let settings = CoordinationSettings(self)
         if settings.sessionTimeoutMinMs > settings.sessionTimeoutMaxMs {
             add(
                 "zookeeper.minSessionTimeout",
@@ -106,30 +106,26 @@ extension SettingsReader {
                     + "(\(settings.sessionTimeoutMaxMs) ms)")
         }
         checkCommands(ZnodeProperties.commands.name)
-        settings.superDigest = superDigest("zookeeper.DigestAuthenticationProvider.superDigest")
-        settings.security = zooKeeperSecurity()
-        return settings
+        checkSuperDigest(ZnodeProperties.superDigest.name)
     }
 
     private mutating func checkCommands(_ name: String) {
         let words = list(name)
         if words.contains("*") { return }
-        for word in words where !ZooKeeperSettings.knownCommands.contains(word) {
+        for word in words where !ZnodeProperties.knownCommands.contains(word) {
             add(
                 name,
-                "'\(word)' is not a known four-letter command; choose from \(ZooKeeperSettings.knownCommands.sorted().joined(separator: ", "))"
+                "'\(word)' is not a known four-letter command; choose from \(ZnodeProperties.knownCommands.sorted().joined(separator: ", "))"
             )
         }
     }
 
     /// The message does not show it.
-    private mutating func superDigest(_ name: String) -> String? {
-        guard let digest = text(name), !digest.isEmpty else { return nil }
+    private mutating func checkSuperDigest(_ name: String) {
+        guard let digest = text(name), !digest.isEmpty else { return }
         let parts = digest.split(separator: ":", omittingEmptySubsequences: false)
         guard parts.count == 2, parts[0] == "super", parts[1].utf8.count == 28, parts[1].hasSuffix("=") else {
-            add(name, "expected super:DIGEST, where DIGEST is the base64 SHA-1 of super:PASSWORD (28 characters)")
-            return nil
+            return add(name, "expected super:DIGEST, where DIGEST is the base64 SHA-1 of super:PASSWORD (28 characters)")
         }
-        return digest
     }
 }

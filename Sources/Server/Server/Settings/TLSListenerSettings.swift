@@ -3,8 +3,9 @@ import Authentication
 import BrokerRuntime
 import Configuration
 import Metadata
-import SecurityAPIs
+import SecurityConfiguration
 package import TLS
+import Znodes
 
 /// A listener that uses TLS.
 package struct TLSListenerSettings: Sendable {
@@ -26,7 +27,7 @@ package struct TLSListenerSettings: Sendable {
     func read(_ property: (String) -> String?) throws(TLSError) -> TLSSettings {
         var settings = try TLSSettings { name in
             // As in Kafka (KIP-684), the common value would lock out SASL clients that have no certificate.
-            if name == "ssl.client.auth", usesSASL { return property(prefix + name) }
+            if name == TLSProperties.clientAuth.name, usesSASL { return property(prefix + name) }
             return property(prefix + name) ?? property(name)
         }
         if case .text(let key) = settings.keyStore, case .text(let chain) = settings.certificateChain,
@@ -39,7 +40,7 @@ package struct TLSListenerSettings: Sendable {
 
     /// The name under which the operator has set the property that `error` is about.
     func propertyName(of error: TLSError, isSet: (String) -> Bool) -> String {
-        let name = error.property ?? "ssl.keystore.location"
+        let name = error.property ?? TLSProperties.keystoreLocation.name
         return isSet(prefix + name) ? prefix + name : name
     }
 
@@ -84,7 +85,7 @@ package struct TLSListenerSettings: Sendable {
                 reader.add(name, "no listener reads this name; write \(prefix(of: listener))\(property)")
             } else if upper == httpName, property == "allow.plaintext" {
                 reader.add(name, "the HTTP listener serves either HTTPS or HTTP; remove the property")
-            } else if [httpName, ZooKeeperSettings.listenerName].contains(upper),
+            } else if [httpName, ZnodeProperties.listenerName].contains(upper),
                 protocols.byListener[upper] == nil
             {
                 reader.add(

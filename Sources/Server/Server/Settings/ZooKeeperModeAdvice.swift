@@ -1,6 +1,7 @@
 import Assembly
 import Authentication
 import Configuration
+import CoreProperties
 import Metadata
 
 /// Tells the operator of a ZooKeeper-based Kafka which lines replace `zookeeper.connect`.
@@ -45,7 +46,10 @@ struct ZooKeeperModeAdvice {
     }
 
     private var quorumLines: [String] {
-        let id = max(0, (properties["node.id"] ?? properties["broker.id"]).flatMap { Int32($0) } ?? 1)
+        let id = max(
+            0,
+            (properties["node.id"] ?? properties["broker.id"]).flatMap { Int32($0) }
+                ?? NodeProperties.nodeID.defaultValue)
         let others = ConfigDefinition.list(properties["listener.security.protocol.map"] ?? "").filter {
             entry in
             !(clients + [controller]).contains { entry.uppercased().hasPrefix($0.name + ":") }

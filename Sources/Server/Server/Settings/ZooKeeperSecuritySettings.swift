@@ -1,12 +1,14 @@
 import Authentication
 import BrokerRuntime
 import Configuration
+import CoreProperties
+import SecurityConfiguration
 import Vocabulary
 import Znodes
 
 /// The properties that control authentication on the ZooKeeper port.
 extension SettingsReader {
-    private static let jaasProperty: String = "zookeeper.sasl.jaas.config"
+    private static let jaasProperty: String = ZnodeProperties.jaasConfig.name
     private static let digestModule: String = "org.apache.zookeeper.server.auth.DigestLoginModule"
 
     mutating func zooKeeperSecurity(javaOptions: String = SASLLoginFile.javaOptionsOfProcess)
@@ -29,7 +31,8 @@ extension SettingsReader {
         // As in ZooKeeper, the older property wins.
         let requiresSASL = self[ZnodeProperties.sessionRequireClientSASLAuth]
         let property =
-            requiresSASL ? "zookeeper.sessionRequireClientSASLAuth" : "zookeeper.enforce.auth.schemes"
+            requiresSASL
+            ? ZnodeProperties.sessionRequireClientSASLAuth.name : ZnodeProperties.enforceAuthSchemes.name
         let isEnforced = self[ZnodeProperties.enforceAuthEnabled]
         security.requiredSchemes = requiresSASL ? ["sasl"] : Set(list(property))
         if !requiresSASL, isEnforced == security.requiredSchemes.isEmpty {
@@ -38,7 +41,8 @@ extension SettingsReader {
         if security.requiredSchemes.contains("sasl"), security.passwords.isEmpty {
             add(property, "no client could authenticate with SASL; set \(Self.jaasProperty)")
         }
-        let usesTLS = pairs("listener.security.protocol.map")[ZooKeeperSettings.listenerName] == "SSL"
+        let usesTLS =
+            pairs(NetworkProperties.listenerSecurityProtocolMap.name)[ZnodeProperties.listenerName] == "SSL"
         let asksForCertificates = ["listener.name.zookeeper.ssl.client.auth", "ssl.client.auth"].contains {
             text($0)?.lowercased() != "none"
         }
@@ -64,7 +68,8 @@ extension SettingsReader {
 
     /// A broker without any of these settings may have a `KAFKA_OPTS` that was never meant for it.
     private var dependsOnZooKeeperUsers: Bool {
-        [Self.jaasProperty, "authorizer.class.name", "zookeeper.superUser"].contains { isSet($0) }
+        [Self.jaasProperty, SecurityProperties.authorizerClassName.name, ZnodeProperties.superUser.name]
+            .contains(where: isSet)
             || self[ZnodeProperties.sessionRequireClientSASLAuth] || self[ZnodeProperties.enforceAuthEnabled]
     }
 
@@ -75,7 +80,7 @@ extension SettingsReader {
         String]
     {
         let entries: [JAASEntry]
-        if let text = text(Self.jaasProperty), !text.isEmpty {
+        if let text = self[ZnodeProperties.jaasConfig], !text.isEmpty {
             entries = [try JAASEntry(parsing: text)]
         } else {
             entries = try SASLLoginFile(javaOptions: javaOptions).section("Server") ?? []

@@ -1,4 +1,7 @@
 import Admin
+import BalancePlanner
+import Balancing
+import BalancingAdmin
 import BrokerRuntime
 import Client
 import Glibc
@@ -7,13 +10,14 @@ import HashTreeCollections
 import JSONValues
 import Messages
 import Metadata
-import PlacementAdmin
 import Platform
 import Server
 import Vocabulary
 
 /// Cordons and drains the broker that a request names.
 struct BrokerEndpoints {
+    /// Of those that this broker drives.
+    private static let drains: Slots = Slots(16, of: "drains")
     /// A second one would take the throttle of the first for the value to restore.
     private static let throttledDrains: Slots = Slots(1, of: "throttled drain")
 
@@ -38,75 +42,62 @@ struct BrokerEndpoints {
 
     func drain() throws -> JSON {
         let isDryRun = call.body["dryRun"]?.isTrue == true
-        var moves = try plan()
+        try PartitionQueries(call).requireDescribeCluster()
+        let rate = call.body["bytesPerSecond"]?.integer
+        let intent = BalanceIntent(
+            .drain(id), bytesPerSecond: rate, parallel: Int32(MoveExecutor.parallelMax))
+        let job = try call.admin.job(for: intent) { call.image }
+        let plan = try job.preview()
+        if let unmet = plan.unmet.first { throw APIError(409, "NO_ELIGIBLE_BROKER", unmet.line + ".") }
         if !isDryRun {
             // A caller who may not reassign must not leave the broker cordoned.
             try operations.start([])
             if call.image.brokers[id]?.isFenced == false { try cordon(true) }
-            // Includes the topics that were created before the cordon.
-            moves = try plan()
-            try start(moves)
+            try job.runsInCluster ? start(job) : drive(job, rate == nil ? Self.drains : Self.throttledDrains)
         }
+        let moves = plan.moves
         let shown = moves.prefix(100).map { move -> JSON in
             [
-                "topic": .string(move.name.topic), "partition": .of(move.name.partition),
-                "replicas": .of(move.replicas.map(\.value)), "bytes": .int(move.bytes),
+                "topic": .string(move.partition.topic), "partition": .of(move.partition.partition),
+                "replicas": .of(move.to.map(\.value)), "bytes": .int(move.bytes),
             ]
         }
         return [
-            "partitions": .of(moves.count), "bytes": .int(moves.reduce(0) { $0 + $1.bytes }),
+            "partitions": .of(moves.count), "bytes": .int(plan.bytes),
             "moves": .array(shown), "started": .bool(!isDryRun),
         ]
     }
 
-    private func plan() throws -> [BalancePlan.Move] {
-        let queries = PartitionQueries(call)
-        try queries.requireDescribeCluster()
-        let request = AdminRequests.describeLogDirs(of: nil)
-        let directories = try call.kafka.callEach(request, on: queries.runningBrokers, timeoutMs: 5000)
-        // Unlike a Metadata response, the image has the topics that the caller may not describe.
-        let image = call.image
-        let replicas = image.topicsByName.flatMap { topic in
-            image.partitions(of: topic).enumerated().map { index, state in
-                let place = TopicPartition(topic: topic.name, partition: Int32(index))
-                return (place, state.replicas.filter { !state.removing.contains($0) })
-            }
+    /// Waits for the first moves, so that the caller finds them in the list of reassignments.
+    private func start(_ job: any BalanceJob) throws {
+        try job.start()
+        for _ in 0..<100 {
+            guard try job.poll()?.phase == .submitted else { return }
+            usleep(50_000)
         }
-        let brokers = image.brokersByID.map { ($0.id, $0.rack, $0.isFenced) }
-        let plan = ClusterSurvey(brokers: brokers, replicas: replicas, directories: directories).plan(
-            draining: id)
-        guard let stuck = plan.stuck.first else { return plan.moves }
-        throw APIError(
-            409, "NO_ELIGIBLE_BROKER",
-            "\(plan.stuck.count) of the partitions on broker \(id), such as \(stuck.topic)-\(stuck.partition), already have a replica on every "
-                + "eligible broker. Add a broker, uncordon one, or lower the replication factor.")
     }
 
-    private func start(_ moves: [BalancePlan.Move]) throws {
-        let rate = moves.isEmpty ? nil : call.body["bytesPerSecond"]?.integer
-        let throttles = rate == nil ? [] : try operations.throttles(of: Set(moves.map(\.name.topic)).sorted())
-        if rate != nil { try Self.throttledDrains.take() }
-        defer { if rate != nil { restoreWhenDrained(throttles) } }
-        try operations.limit(throttles, toBytesPerSecond: rate ?? 0)
-        for batch in moves.chunks(of: 1000) { try operations.start(batch) }
-    }
-
-    private func isDraining(_ image: ClusterImage) -> Bool {
-        image.topicsByName.contains { image.partitions(of: $0).contains { $0.removing.contains(id) } }
-    }
-
-    private func restoreWhenDrained(_ throttles: [MoveOperations.Throttle]) {
+    /// Until the cluster is finalized, a thread of this broker polls the job to its end.
+    private func drive(_ own: any BalanceJob, _ slots: Slots) throws {
+        try slots.take()
+        let started = Result { try start(own) }
+        nonisolated(unsafe) let job = own
         HostThread("http-drain") {
-            defer { Self.throttledDrains.release() }
-            while call.host.isServing(), isDraining(call.image) {
+            defer { slots.release() }
+            // The audit log has each refusal.
+            var failures = 0
+            while case .success = started, call.host.isServing(), failures < 60 {
+                let intent = try? job.poll()
+                if intent?.isRunning == false { break }
+                failures = intent == nil ? failures + 1 : 0
                 sleep(1)
             }
-            // The audit log has each refusal.
             for _ in 0..<60 {
-                if (try? operations.restore(throttles)) == [] { return }
+                if (try? job.release(through: call.admin)) == [] { return }
                 sleep(1)
             }
         }.detach()
+        try started.get()
     }
 }
 

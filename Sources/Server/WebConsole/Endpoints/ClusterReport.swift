@@ -22,17 +22,21 @@ struct ClusterReport {
     private let featureProblems: [BrokerID: [DescribeClusterResponse.FeatureProblem]]
     private let unresolvedTails: [BrokerID: DescribeClusterResponse.UnresolvedTails]
     private let directories: [BrokerID: DescribeLogDirsResponse]
+    private let balance: DescribeBalanceResponse?
     private let quorum: DescribeQuorumResponse.PartitionData?
 
-    init(_ call: APICall) throws {
+    init(_ call: APICall, includesBalance: Bool = true) throws {
         let queries = PartitionQueries(call)
         described = try queries.requireDescribeCluster()
         let request = AdminRequests.describeLogDirs(of: [])
         // All at once, so that silent brokers cost one timeout.
         let (brokers, timeoutMs) = (queries.runningBrokers, KafkaSession.detailTimeoutMs)
         let pendingQuorum = call.kafka.send(AdminRequests.describeQuorum(), timeoutMs: timeoutMs)
+        let pendingBalance =
+            includesBalance
+            ? call.kafka.send(DescribeBalanceRequest(includeFindings: true), timeoutMs: timeoutMs) : nil
         let pendingDirectories = brokers.map { ($0, call.kafka.send(request, to: $0, timeoutMs: timeoutMs)) }
-        let responses = try call.kafka.callEach(PartitionQueries.statisticsRequest, on: brokers).filter {
+        let responses = try call.kafka.callEach(TrafficRates.request(), on: brokers).filter {
             $0.value.errorCode == 0
         }
         statistics = responses.mapValues(\.statistics)
@@ -40,12 +44,15 @@ struct ClusterReport {
         unresolvedTails = responses.mapValues(\.unresolvedTails)
         faults = described.faults + responses.keys.sorted().flatMap { responses[$0]!.faults }
         directories = try pendingDirectories.reduce(into: [:]) { $0[$1.0] = try $1.1.responseInTime() }
-        quorum = try pendingQuorum.responseInTime()?.topics.first?.partitions.first {
-            $0.errorCode == 0 && $0.leaderId >= 0
-        }
+        balance = try pendingBalance?.responseInTime()
+        quorum = Self.quorum(in: try pendingQuorum.responseInTime())
         self.call = call
         image = call.image
         summary = call.index.summary(of: image)
+    }
+
+    static func quorum(in response: DescribeQuorumResponse?) -> DescribeQuorumResponse.PartitionData? {
+        response?.topics.first?.partitions.first { $0.errorCode == 0 && $0.leaderId >= 0 }
     }
 
     var json: JSON {
@@ -53,22 +60,23 @@ struct ClusterReport {
         let status =
             quorum == nil || diagnosis.leaderless > 0
             ? "unavailable" : diagnosis.problems.isEmpty ? "healthy" : "degraded"
+        let rates = TrafficRates(statistics, of: [])
         let internalTopics = summary.notableTopics.keys.count(where: TopicName.isInternal)
         return [
             "clusterId": .string(described.clusterId), "status": .string(status),
-            "problems": .array(diagnosis.problems.map(\.json)),
+            "problems": diagnosis.problemsJSON,
             "notes": .array(diagnosis.notes.map(\.json)), "controllerId": .of(quorum?.leaderId),
             "metadataVersion": .of(image.metadataVersion.rawValue),
             "topics": .of(image.topics.count - internalTopics),
             "partitions": .of(image.partitions.count), "leaderlessPartitions": .of(diagnosis.leaderless),
             "underReplicatedPartitions": .of(diagnosis.underReplicated),
             "underMinIsrPartitions": .of(diagnosis.underMinISR),
-            "brokers": .array(image.brokersByID.map(json(of:))),
+            "brokers": .array(image.brokersByID.map { json(of: $0).adding(.fields(of: rates[$0.id])) }),
             "quorum": quorum.map(Self.json(of:)) ?? .null,
         ]
     }
 
-    private var facts: ClusterDiagnosis.Facts {
+    var facts: ClusterDiagnosis.Facts {
         let config = call.host.broker.config
         let configs = call.effectiveConfigs
         var facts = ClusterDiagnosis.Facts()
@@ -92,6 +100,7 @@ struct ClusterReport {
             let supported = broker.features.first { $0.name == "metadata.version" }?.max ?? 1
             facts.supportedMetadataVersion = max(facts.supportedMetadataVersion, supported)
         }
+        facts.balance = balance?.findings ?? []
         facts.metadataVersion = image.metadataVersion.rawValue
         for topic in facts.topics.keys { facts.minInSync[topic] = call.minInSyncReplicas(of: topic) }
         facts.internalFactors = [

@@ -52,6 +52,7 @@ struct GroupViews {
                 "rebalances": .array(rebalances), "problem": .of(group.problem),
             ])
         ).adding(Self.totals(of: positions, try GroupLags(positions, PartitionQueries(call))))
+            .adding(try TrafficEndpoints(call: call).backlog(of: group.name))
     }
 
     func members() throws -> JSON {

@@ -11,6 +11,7 @@ import Vocabulary
 struct TopicViews {
     let call: APICall
     private var queries: PartitionQueries { PartitionQueries(call) }
+    private var traffic: TrafficEndpoints { TrafficEndpoints(call: call) }
 
     /// The names come from this broker's metadata, so that only one page of topics is described.
     func list() throws -> JSON {
@@ -23,6 +24,7 @@ struct TopicViews {
                 !authorizer.allows(Access(.describe, topic: $0), for: origin, acls: image.acls)
             }
         }
+        let rates = try traffic.rates()
         let page: Page<String>
         if call.text("sort") == "size" {
             try queries.requireDescribeCluster()
@@ -31,6 +33,8 @@ struct TopicViews {
             }
             page = call.page(
                 names, key: { "\(sortKey(Int64.max - sizes[$0, default: 0])) \($0)" }, searching: { $0 })
+        } else if traffic.order != nil {
+            page = call.page(names, key: { traffic.sortPrefix(rates?[$0]) + $0 }, searching: { $0 })
         } else {
             page = call.page(names, isSorted: true) { $0 }
         }
@@ -39,24 +43,28 @@ struct TopicViews {
         ) { first, _ in first }
         return Page(
             items: try summaries(of: page.items.compactMap { found[$0] }), navigation: page.navigation
-        ).json { $0 }
+        ).json { topic in rates.map { topic.adding(.fields(of: $0[topic["name"]?.string ?? ""])) } ?? topic }
     }
 
     func describe() throws -> JSON { try summaries(of: [try queries.topic()])[0] }
 
     func partitions() throws -> JSON {
         let topic = try queries.topic()
-        let page = call.page(topic.partitions) { sortKey($0.partitionIndex) }
         let place = { (index: Int32) in TopicPartition(topic: topic.name ?? "", partition: index) }
+        let rates = try traffic.rates(partitionsOf: [topic.name ?? ""])
+        let page = call.page(topic.partitions) {
+            traffic.sortPrefix(rates?[place($0.partitionIndex)]) + sortKey($0.partitionIndex)
+        }
         let details = try details(of: page.items.map { place($0.partitionIndex) })
         return page.json { partition in
             let place = place(partition.partitionIndex)
-            let head: JSON = [
+            var head: JSON = [
                 "partition": .of(partition.partitionIndex),
                 "leader": partition.leaderId < 0 ? .null : .of(partition.leaderId),
                 "startOffset": .of(details.starts[place]?.offset),
                 "endOffset": .of(details.ends[place]?.offset), "sizeBytes": .of(details.sizes[place]),
             ]
+            if let rates { head = head.adding(.fields(of: rates[place])) }
             return head.adding(
                 call.unlessRestricted([
                     "leaderEpoch": .of(partition.leaderEpoch), "replicas": .of(partition.replicaNodes),

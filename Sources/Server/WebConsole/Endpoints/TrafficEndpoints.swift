@@ -1,3 +1,4 @@
+import Admin
 import BrokerRuntime
 import ClientRuntime
 import JSONValues
@@ -23,30 +24,58 @@ struct TrafficEndpoints {
             // Corrects clocks that are off by seconds. A smaller difference may be the time of the request.
             let skew = abs(nowMs - broker.timeMs) < 1500 ? 0 : (nowMs - broker.timeMs) / 1000
             for entry in broker.traffic {
-                var sample = TrafficHistory.Sample()
-                (sample.producedBytes, sample.producedRecords) = (entry.producedBytes, entry.producedRecords)
-                (sample.fetchedBytes, sample.latency) = (
-                    entry.fetchedBytes, LatencyHistogram(counts: entry.latencyCounts)
-                )
-                samples[entry.second + skew, default: TrafficHistory.Sample()].merge(sample)
+                samples[entry.second + skew, default: TrafficHistory.Sample()].merge(
+                    TrafficHistory.Sample(entry))
             }
         }
         // The loops report a second within the next half second.
         let end = (nowMs - 500) / 1000
-        let points = (end - seconds..<end).map { second -> JSON in
-            let sample = samples[second] ?? TrafficHistory.Sample()
-            let latency = { (quantile: Double) in
-                JSON.of(sample.latency.nanoseconds(atQuantile: quantile).map { ($0 / 1000).rounded() / 1000 })
-            }
-            return [
-                "time": .int(second * 1000), "producedBytes": .int(sample.producedBytes),
-                "producedRecords": .int(sample.producedRecords),
-                "fetchedBytes": .int(sample.fetchedBytes), "produceRequests": .int(sample.latency.total),
-                "latencyP50Ms": latency(0.5),
-                "latencyP99Ms": latency(0.99),
-            ]
+        let points = (end - seconds..<end).map {
+            samples[$0, default: TrafficHistory.Sample()].json(second: $0)
         }
         return ["points": .array(points), "missingBrokers": missing]
+    }
+
+    /// Nil unless the request asks for rates. Only sorting by them fails without permission.
+    func rates(partitionsOf topics: [String] = []) throws -> TrafficRates? {
+        guard order != nil || call.parameters["rates"]?.isTrue == true else { return nil }
+        if order != nil { try PartitionQueries(call).requireDescribeCluster() }
+        return TrafficRates(
+            try statisticsIfAllowed(TrafficRates.request(partitionsOf: topics)),
+            of: PartitionQueries(call).runningBrokers)
+    }
+
+    var order: TrafficRates.Order? { call.text("sort").flatMap(TrafficRates.Order.init) }
+
+    /// The start of a page's key, which puts the highest rate first. Empty for other orders.
+    func sortPrefix(_ rate: TrafficRates.Rate?) -> String {
+        order.map { sortKey(Int64.max &- (rate?[$0] ?? 0)) + " " } ?? ""
+    }
+
+    /// The field `history` of a group or queue, if the request asks for it. Earlier coordinators have a part of it.
+    func backlog(of group: String) throws -> JSON {
+        guard call.parameters["history"]?.isTrue == true else { return .object([]) }
+        let request = DescribeClusterRequest(includeStatistics: true, historyOfGroup: group)
+        let samples = try statisticsIfAllowed(request).values.flatMap(\.backlog).sorted {
+            $0.ageMs > $1.ageMs
+        }
+        let points: [JSON] = samples.map { sample in
+            let oldest: Int64? = sample.waiting == 0 ? 0 : sample.oldestMs < 0 ? nil : sample.oldestMs
+            return [
+                "ageMs": .int(sample.ageMs), "waiting": .int(sample.waiting),
+                "scheduled": .int(sample.scheduled),
+                "inFlight": .int(sample.inFlight), "oldestSeconds": .of(oldest.map { Double($0) / 1000 }),
+            ]
+        }
+        return ["history": .array(points)]
+    }
+
+    private func statisticsIfAllowed(_ request: DescribeClusterRequest) throws -> [BrokerID:
+        DescribeClusterResponse.Statistics]
+    {
+        guard call.allows(Access(.describe, .cluster)) else { return [:] }
+        return try call.kafka.callEach(request, on: PartitionQueries(call).runningBrokers).mapValues(
+            \.statistics)
     }
 
     func clients() throws -> JSON {

@@ -34,7 +34,8 @@ final class ClusterIndex: Sendable {
         }
     }
 
-    private static func summarize(_ image: ClusterImage) -> Summary {
+    /// - Parameter nodes: their topics are notable too.
+    static func summarize(_ image: ClusterImage, including nodes: Set<BrokerID> = []) -> Summary {
         var (summary, metadata) = (Summary(), MetadataResponse())
         for topic in image.topics.values {
             let partitions = image.partitions.states(of: topic.id)
@@ -44,13 +45,13 @@ final class ClusterIndex: Sendable {
             }
             guard
                 topic.isInternal
+                    || !nodes.isEmpty && partitions.contains(where: { !nodes.isDisjoint(with: $0.isr) })
                     || partitions.contains(where: { $0.leader == .none || $0.isr.count < $0.replicas.count })
             else { continue }
-            var entry = MetadataResponse.MetadataResponseTopic()
-            entry.name = topic.name
+            var entry = MetadataResponse.MetadataResponseTopic(name: topic.name, isInternal: topic.isInternal)
             entry.partitions = partitions.enumerated().map { index, state in
-                var partition = MetadataResponse.MetadataResponsePartition()
-                (partition.partitionIndex, partition.leaderId) = (Int32(index), state.leader.value)
+                var partition = MetadataResponse.MetadataResponsePartition(
+                    partitionIndex: Int32(index), leaderId: state.leader.value)
                 // A replica that a reassignment is still copying is not missing.
                 partition.replicaNodes = state.replicas.filter {
                     state.isr.contains($0) || !state.adding.contains($0)

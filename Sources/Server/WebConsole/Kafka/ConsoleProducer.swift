@@ -53,9 +53,7 @@ final class ConsoleProducer {
     private func perform(_ effect: Producer.Effect, _ view: ClusterView) throws -> Producer.Event? {
         switch effect {
         case .initProducerID:
-            var request = InitProducerIdRequest()
-            request.transactionalId = nil
-            let response = try kafka.call(request)
+            let response = try kafka.call(InitProducerIdRequest(transactionalId: nil))
             try APIError.check(response.errorCode, about: "a producer id, which needs WRITE on a topic")
             return .producerID(response.producerId, epoch: response.producerEpoch)
         case .produce(let call, _, let token):

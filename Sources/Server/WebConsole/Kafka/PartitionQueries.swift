@@ -88,9 +88,7 @@ struct PartitionQueries {
 
     /// A request for one broker's state and traffic, which needs DESCRIBE on the cluster.
     static var statisticsRequest: DescribeClusterRequest {
-        var request = DescribeClusterRequest()
-        (request.includeStatistics, request.includeFencedBrokers) = (true, true)
-        return request
+        DescribeClusterRequest(includeFencedBrokers: true, includeStatistics: true)
     }
 
     /// For data that is read from this broker's own state. A denial is audited.

@@ -24,6 +24,7 @@ struct QueueViews {
     func describe() throws -> JSON {
         let details = try named()
         return summary(details.group.name, state: details.group.state, details)
+            .adding(try TrafficEndpoints(call: call).backlog(of: details.group.name))
     }
 
     func partitions() throws -> JSON {

@@ -58,10 +58,8 @@ struct RecordSource {
         _ positions: [Int32: Int64], before ends: [Int32: Int64] = [:], waitMs: Int32 = 0,
         bytesMax: Int = 4 << 20
     ) throws -> Fetched {
-        var request = FetchRequest()
-        (request.maxWaitMs, request.minBytes, request.maxBytes, request.isolationLevel) = (
-            waitMs, 1, Int32(bytesMax), isCommitted ? 1 : 0
-        )
+        var request = FetchRequest(
+            maxWaitMs: waitMs, minBytes: 1, maxBytes: Int32(bytesMax), isolationLevel: isCommitted ? 1 : 0)
         // Only the first partition is sure to get a batch that exceeds the limits.
         for (index, offset) in positions.shuffled() {
             request.add(

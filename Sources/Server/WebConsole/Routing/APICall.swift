@@ -56,11 +56,7 @@ struct APICall {
         }
         if !isSorted { items = items.map { (key($0).exact, $0) }.sorted { $0.0 < $1.0 }.map(\.1) }
         let (cursor, limit) = ((text("cursor") ?? "").exact, Int(integer("limit") ?? 100))
-        var (start, above) = (0, items.count)
-        while start < above {
-            let middle = (start + above) / 2
-            if key(items[middle]).exact >= cursor { above = middle } else { start = middle + 1 }
-        }
+        let start = items.partitionPoint { key($0).exact >= cursor }
         let end = min(items.count, start + limit)
         return Page(
             items: Array(items[start..<end]),

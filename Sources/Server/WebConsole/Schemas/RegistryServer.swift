@@ -92,8 +92,8 @@ package final class RegistryServer: Sendable {
     }
 
     private static func decode(_ http: HTTPServer.Request) throws -> SchemaRegistryRequest {
-        var request = SchemaRegistryRequest()
-        (request.method, request.body) = (http.method == "HEAD" ? "GET" : http.method, http.body)
+        var request = SchemaRegistryRequest(
+            method: http.method == "HEAD" ? "GET" : http.method, body: http.body)
         request.path = try http.path.utf8.split(separator: UInt8(ascii: "/")).map {
             try APIDocument.decode(Substring($0), isQuery: false)
         }
@@ -105,10 +105,9 @@ package final class RegistryServer: Sendable {
         }
         request.parameters = try http.query.split(separator: "&").map { pair in
             let name = pair.prefix { $0 != "=" }
-            var parameter = SchemaRegistryRequest.Parameter()
-            parameter.name = try APIDocument.decode(name, isQuery: true)
-            parameter.value = try APIDocument.decode(pair[name.endIndex...].dropFirst(), isQuery: true)
-            return parameter
+            return SchemaRegistryRequest.Parameter(
+                name: try APIDocument.decode(name, isQuery: true),
+                value: try APIDocument.decode(pair[name.endIndex...].dropFirst(), isQuery: true))
         }
         return request
     }

@@ -48,8 +48,7 @@ final class ExpiryProbe: ClientDriver {
                 if error == .none { stored.append(entry) }
             }
         case .transaction:
-            var request = InitProducerIdRequest()
-            (request.transactionalId, request.transactionTimeoutMs) = (key, 60_000)
+            let request = InitProducerIdRequest(transactionalId: key, transactionTimeoutMs: 60_000)
             router.send(request, version: 4, to: coordinator, client, errorCode: \.errorCode) {
                 [self] _, error in
                 if error == .none { stored.append(entry) }
@@ -67,8 +66,7 @@ final class ExpiryProbe: ClientDriver {
                 result(response.groups.first?.topics.first?.partitions.first?.committedOffset == Self.offset)
             }
         case .transaction:
-            var request = DescribeTransactionsRequest()
-            request.transactionalIds = [key]
+            let request = DescribeTransactionsRequest(transactionalIds: [key])
             router.send(
                 request, version: 0, to: coordinator, client, errorCode: \.transactionStates.first?.errorCode
             ) { _, error in

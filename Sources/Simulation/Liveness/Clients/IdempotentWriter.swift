@@ -16,8 +16,7 @@ final class IdempotentWriter {
     }
 
     func initialize(_ client: KafkaClient) {
-        var request = InitProducerIdRequest()
-        (request.transactionalId, request.transactionTimeoutMs) = (transactionalID, 60_000)
+        let request = InitProducerIdRequest(transactionalId: transactionalID, transactionTimeoutMs: 60_000)
         let target: StickyRouter.Target =
             transactionalID.map { .coordinator(.transaction, key: $0) } ?? .anyBroker
         router.send(request, version: 4, to: target, client, errorCode: \.errorCode) {

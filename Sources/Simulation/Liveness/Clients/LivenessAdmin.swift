@@ -27,8 +27,7 @@ final class LivenessAdmin: ClientDriver {
                 client,
                 at: client.home)
         } else if isElecting {
-            var request = ElectLeadersRequest()
-            (request.topicPartitions, request.timeoutMs) = (nil, 1000)
+            let request = ElectLeadersRequest(topicPartitions: nil, timeoutMs: 1000)
             client.ask(request, version: 2, at: client.home) { _ in }
         }
     }

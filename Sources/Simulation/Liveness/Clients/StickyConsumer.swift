@@ -32,8 +32,8 @@ final class StickyConsumer: ClientDriver {
     }
 
     private func heartbeat(_ client: KafkaClient) {
-        var request = ConsumerGroupHeartbeatRequest()
-        (request.groupId, request.memberId, request.memberEpoch) = (group, Self.memberID, epoch)
+        var request = ConsumerGroupHeartbeatRequest(
+            groupId: group, memberId: Self.memberID, memberEpoch: epoch)
         if epoch == 0 {
             (request.rebalanceTimeoutMs, request.subscribedTopicNames) = (300_000, [topic])
             request.topicPartitions = []
@@ -52,8 +52,7 @@ final class StickyConsumer: ClientDriver {
     }
 
     private func fetch(_ client: KafkaClient) {
-        var request = FetchRequest()
-        (request.minBytes, request.maxWaitMs) = (1, 500)
+        var request = FetchRequest(maxWaitMs: 500, minBytes: 1)
         request.add(
             TopicPartition(topic: topic, partition: partition), from: position, maxBytes: 1 << 20,
             leaderEpoch: LeaderEpoch(router.leaderEpoch(of: partition)))
@@ -87,9 +86,8 @@ final class StickyConsumer: ClientDriver {
 extension OffsetCommitRequest {
     init(group: String, topic: String, partition: Int32, offset: Int64) {
         self.init()
-        var (topicData, partitionData) = (OffsetCommitRequestTopic(), OffsetCommitRequestPartition())
-        (partitionData.partitionIndex, partitionData.committedOffset) = (partition, offset)
-        (topicData.name, topicData.partitions) = (topic, [partitionData])
+        let partitionData = OffsetCommitRequestPartition(partitionIndex: partition, committedOffset: offset)
+        let topicData = OffsetCommitRequestTopic(name: topic, partitions: [partitionData])
         (groupId, topics) = (group, [topicData])
     }
 }

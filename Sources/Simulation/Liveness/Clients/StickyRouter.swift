@@ -77,10 +77,8 @@ final class StickyRouter {
     }
 
     private func refreshLeaders(at broker: HostID, _ client: KafkaClient) {
-        var wanted = MetadataRequest.MetadataRequestTopic()
-        wanted.name = topic
-        var request = MetadataRequest()
-        (request.topics, request.allowAutoTopicCreation) = ([wanted], false)
+        let wanted = MetadataRequest.MetadataRequestTopic(name: topic)
+        let request = MetadataRequest(topics: [wanted], allowAutoTopicCreation: false)
         transmit(request, version: 12, to: broker, client) { [self] response in
             for partition in response.topics.first?.partitions ?? [] {
                 let index = partition.partitionIndex
@@ -96,8 +94,7 @@ final class StickyRouter {
     private func findCoordinator(
         _ kind: CoordinatorConnection.Kind, key: String, at broker: HostID, _ client: KafkaClient
     ) {
-        var request = FindCoordinatorRequest()
-        (request.keyType, request.coordinatorKeys) = (kind.rawValue, [key])
+        let request = FindCoordinatorRequest(keyType: kind.rawValue, coordinatorKeys: [key])
         transmit(request, version: 4, to: broker, client) { [self] response in
             guard let found = response.coordinators.first, found.errorCode == 0 else { return }
             routes[.coordinator(kind, key: key)] = .broker(Int(found.nodeId))

@@ -32,9 +32,9 @@ final class StickyShareConsumer: ClientDriver {
     }
 
     private func heartbeat(_ client: KafkaClient) {
-        var request = ShareGroupHeartbeatRequest()
-        (request.groupId, request.memberId, request.memberEpoch) = (group, Self.memberID, memberEpoch)
-        request.subscribedTopicNames = memberEpoch == 0 ? [topic] : nil
+        let request = ShareGroupHeartbeatRequest(
+            groupId: group, memberId: Self.memberID, memberEpoch: memberEpoch,
+            subscribedTopicNames: memberEpoch == 0 ? [topic] : nil)
         router.send(request, version: 1, to: .coordinator(.group, key: group), client, errorCode: \.errorCode)
         {
             [self, world = client.world] response, error in
@@ -65,21 +65,14 @@ final class StickyShareConsumer: ClientDriver {
     }
 
     private var fetchRequest: ShareFetchRequest {
-        var (fetchTopic, wanted) = (ShareFetchRequest.FetchTopic(), ShareFetchRequest.FetchPartition())
-        wanted.partitionIndex = partition
+        var wanted = ShareFetchRequest.FetchPartition(partitionIndex: partition)
         wanted.acknowledgementBatches = acquired.map {
-            var accept = ShareFetchRequest.AcknowledgementBatch()
-            (accept.firstOffset, accept.lastOffset, accept.acknowledgeTypes) = (
-                $0.lowerBound, $0.upperBound, [1]
-            )
-            return accept
+            .init(firstOffset: $0.lowerBound, lastOffset: $0.upperBound, acknowledgeTypes: [1])
         }
-        (fetchTopic.topicId, fetchTopic.partitions) = (topicID, [wanted])
-        var request = ShareFetchRequest()
-        (request.groupId, request.memberId, request.shareSessionEpoch) = (group, Self.memberID, sessionEpoch)
-        (request.minBytes, request.maxBytes, request.maxRecords, request.maxWaitMs) = (1, 1 << 20, 500, 500)
-        request.topics = [fetchTopic]
-        return request
+        let fetchTopic = ShareFetchRequest.FetchTopic(topicId: topicID, partitions: [wanted])
+        return ShareFetchRequest(
+            groupId: group, memberId: Self.memberID, shareSessionEpoch: sessionEpoch, maxWaitMs: 500,
+            minBytes: 1, maxBytes: 1 << 20, maxRecords: 500, topics: [fetchTopic])
     }
 
     private static func firstError(in response: ShareFetchResponse) -> Int16? {

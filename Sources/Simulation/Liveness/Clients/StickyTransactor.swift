@@ -38,10 +38,9 @@ final class StickyTransactor: ClientDriver {
     }
 
     private func addPartitions(as identity: (Int64, Int16), _ client: KafkaClient) {
-        var added = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic()
-        (added.name, added.partitions) = (topic.name, Array(topic.partitions))
-        var request = AddPartitionsToTxnRequest()
-        (request.v3AndBelowTransactionalId, request.v3AndBelowTopics) = (id, [added])
+        let added = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic(
+            name: topic.name, partitions: Array(topic.partitions))
+        var request = AddPartitionsToTxnRequest(v3AndBelowTransactionalId: id, v3AndBelowTopics: [added])
         (request.v3AndBelowProducerId, request.v3AndBelowProducerEpoch) = identity
         router.send(
             request, version: 3, to: coordinator, client,
@@ -53,8 +52,7 @@ final class StickyTransactor: ClientDriver {
     }
 
     private func commit(as identity: (Int64, Int16), _ client: KafkaClient) {
-        var request = EndTxnRequest()
-        (request.transactionalId, request.committed) = (id, true)
+        var request = EndTxnRequest(transactionalId: id, committed: true)
         (request.producerId, request.producerEpoch) = identity
         router.send(request, version: usesV2 ? 5 : 3, to: coordinator, client, errorCode: \.errorCode) {
             [self, workload = client.workload] response, error in

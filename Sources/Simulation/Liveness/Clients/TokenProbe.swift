@@ -15,10 +15,8 @@ struct TokenProbe {
 
     mutating func create() {
         let token = CommandSession.require("a delegation token can be created", in: cluster) { session in
-            var request = CreateDelegationTokenRequest()
-            (request.ownerPrincipalType, request.ownerPrincipalName, request.maxLifetimeMs) = (
-                nil, nil, Self.lifetimeMs
-            )
+            let request = CreateDelegationTokenRequest(
+                ownerPrincipalType: nil, ownerPrincipalName: nil, maxLifetimeMs: Self.lifetimeMs)
             let response = try session.call(request)
             try ClientError.check(response.errorCode)
             return response
@@ -30,8 +28,7 @@ struct TokenProbe {
     }
 
     func check() {
-        var request = DescribeDelegationTokenRequest()
-        request.owners = nil
+        let request = DescribeDelegationTokenRequest(owners: nil)
         let found = CommandSession.require(Self.rule, in: cluster) {
             try $0.call(request).tokens.map(\.tokenId)
         }

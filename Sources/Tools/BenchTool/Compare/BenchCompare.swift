@@ -11,7 +11,7 @@ struct BenchCompare: ParsableCommand {
         commandName: "compare", abstract: "Compare two clusters in alternating rounds.",
         usage: "needletail bench compare [<scenario>] --a <host:port> [<options>] [-- <workload> ...]",
         discussion: """
-            Runs produce, consume, end-to-end, queue or znode on each side, in an order that changes every round. \
+            Runs produce, consume, end-to-end, run, capacity, queue or znode on each side, in an order that changes every round. \
             Prints each side's median and spread, and the ratios of B to A within the rounds. Without --b, \
             only A is measured.
 

@@ -16,6 +16,7 @@ struct CompareMetric {
 
     static var kafka: [CompareMetric] {
         [
+            CompareMetric("capacity, records/s", "capacity", "recordsPerSecond", higherIsBetter: true),
             CompareMetric("throughput, MB/s", "mbPerSecond", higherIsBetter: true),
             CompareMetric("throughput, records/s", "recordsPerSecond", higherIsBetter: true),
             CompareMetric("broker CPU, s/GB", "broker", "cpuSecondsPerGB"),

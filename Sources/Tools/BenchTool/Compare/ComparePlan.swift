@@ -20,17 +20,23 @@ struct ComparePlan {
 
     init(_ scenario: BenchScenario, sides: [CompareSide]) throws {
         self.scenario = scenario
-        guard ["produce", "consume", "end-to-end", "queue", "znode"].contains(scenario.command.first ?? "")
+        guard
+            ["produce", "consume", "end-to-end", "run", "capacity", "queue", "znode"].contains(
+                scenario.command.first ?? "")
         else {
             throw ValidationError(
-                "The workload must be produce, consume, end-to-end, queue or znode, not '\(scenario.command.first ?? "")'."
+                "The workload must be produce, consume, end-to-end, run, capacity, queue or znode, not '\(scenario.command.first ?? "")'."
             )
         }
         for (option, remedy) in Self.reserved where scenario.sets(option) {
             throw ValidationError("The workload must not set \(option). Pass \(remedy) before the --.")
         }
+        for option in ["--start-at", "--omb-result", "--dry-run"] where scenario.sets(option) {
+            throw ValidationError("The workload must not set \(option), which applies to a single run.")
+        }
+        let hasNewTopics = ["run", "capacity"].contains(scenario.command[0]) && !scenario.sets("--topic")
         for side in sides {
-            if !side.topicConfigs.isEmpty, !scenario.sets("--create-topic") {
+            if !side.topicConfigs.isEmpty, !scenario.sets("--create-topic"), !hasNewTopics {
                 throw ValidationError(
                     "--\(side.letter)-topic-config requires a workload with --create-topic.")
             }
@@ -42,7 +48,10 @@ struct ComparePlan {
                     throw ValidationError(
                         "With --create-topic, consume would delete the records that it is to read.")
                 }
-            case is BenchZnode: break
+            case let command as BenchQueue: try adopt(command.topics, command.connection)
+            case let command as BenchCapacity:
+                if !hasNewTopics { try adopt(command.topics, command.connection) }
+            case is BenchZnode, is BenchRunCommand: break
             default:
                 throw ValidationError(
                     "For the workload's options, run 'needletail bench \(scenario.command[0]) --help'.")
@@ -57,7 +66,8 @@ struct ComparePlan {
         words += side.pids.map { "--broker-pid=\($0)" }
         words += side.topicConfigs.map { "--topic-config=\($0)" }
         words += Self.credentials(of: side)
-        return ["bench"] + scenario.overridden(by: words).arguments + ["--json=-", "--no-progress"]
+        return ["bench"] + scenario.overridden(by: words).arguments + side.overrides.flatMap { ["-X", $0] }
+            + ["--json=-", "--no-progress"]
     }
 
     func topicListArguments(for side: CompareSide) -> [String] {

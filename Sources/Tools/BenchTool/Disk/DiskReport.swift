@@ -73,8 +73,9 @@ struct DiskReport {
         let tally = writes.tally
         return [
             writes.size < 1 << 20 ? "\(writes.size >> 10) KiB" : "\(writes.size >> 20) MiB",
-            fixed(tally.latencyMs(50), 3), fixed(tally.latencyMs(99), 3), fixed(tally.latencyMaxMs, 3),
-            fixed(Double(tally.latencyCount) / writes.transfer.seconds, 0), Self.rate(writes.transfer),
+            fixed(tally.latency.milliseconds(at: 50), 3), fixed(tally.latency.milliseconds(at: 99), 3),
+            fixed(tally.latency.milliseconds(at: 100), 3),
+            fixed(Double(tally.latency.count) / writes.transfer.seconds, 0), Self.rate(writes.transfer),
         ]
     }
 
@@ -87,8 +88,8 @@ struct DiskReport {
         var lines = ["For producers with acks=all:"]
         if let batch = durable.first(where: { $0.size == 16 << 10 }) {
             lines += [
-                "- A 16 KiB batch waits about \(fixed(batch.tally.latencyMs(50), 2)) ms for this disk; one in 100 "
-                    + "waits \(fixed(batch.tally.latencyMs(99), 2)) ms or more.",
+                "- A 16 KiB batch waits about \(fixed(batch.tally.latency.milliseconds(at: 50), 2)) ms for this disk; one in 100 "
+                    + "waits \(fixed(batch.tally.latency.milliseconds(at: 99), 2)) ms or more.",
                 "- With one such batch in flight, a producer gets at most \(Self.rate(batch.transfer)) MB/s.",
             ]
         }
@@ -117,7 +118,7 @@ struct DiskReport {
         let writes: [JSON] = durable.map {
             .object(
                 [("writeBytes", .int(Int64($0.size)))] + Self.fields($0.transfer) + [
-                    ("latencyMs", $0.tally.latencyJSON)
+                    ("latencyMs", $0.tally.latency.summary(of: $0.tally.latencyKind))
                 ])
         }
         return [

@@ -37,6 +37,19 @@ struct ReportFile: ExpressibleByArgument {
         unlink(probe)
     }
 
+    /// Checks the outputs of a command that also reads files.
+    static func validate(json: String?, ombResult: String?, page: ReportFile?, inputs: [String?]) throws {
+        var taken = inputs.compactMap { $0 }.filter { $0 != "-" }
+        for case (let option, let path?) in [("--json", json), ("--omb-result", ombResult)] {
+            if taken.map(resolved).contains(resolved(path)) {
+                throw ValidationError("\(option) would overwrite \(path). Choose another file.")
+            }
+            try BenchReporting.requireWritable(path, option: option)
+            taken.append(path)
+        }
+        try page?.validate(distinctFrom: taken)
+    }
+
     /// Writes the page of one run or comparison. If that failed, an earlier page is kept.
     func write(result: JSON, hasFailed: Bool) throws {
         let page = ReportPage(entries: [ReportPage.Entry(result: result)])

@@ -5,9 +5,11 @@ import Vocabulary
 /// Checks the fields of a saved result that the report reads, so that a damaged file is an error and not a wrong
 /// page. Fields that older versions did not write are optional, and unknown fields are ignored.
 struct ResultCheck {
-    private typealias Problem = SavedResults.Problem
+    typealias Problem = SavedResults.Problem
 
-    private static let workloads: [String] = ["produce", "consume", "end-to-end", "queue", "znode"]
+    /// Leaves room to add up the counts of all generators.
+    static let countMax: Int = 1 << 46
+    private static let workloads: [String] = ["produce", "consume", "end-to-end", "run", "queue", "znode"]
 
     private let value: JSON?
     /// What precedes the field's path in an error.
@@ -25,7 +27,7 @@ struct ResultCheck {
         case "disk":
             throw Problem(
                 "\(place)the results of 'bench disk' cannot be plotted",
-                remedy: "pass results of produce, consume, end-to-end, queue, znode or compare")
+                remedy: "pass results of produce, consume, end-to-end, run, queue, znode or compare")
         case "compare": try checkComparison()
         default: try checkRun()
         }
@@ -62,7 +64,7 @@ struct ResultCheck {
     private func checkRun() throws(Problem) {
         let kind = self["kind"].value?.string ?? ""
         try self["kind"].require(
-            Self.workloads.contains(kind), "produce, consume, end-to-end, queue or znode")
+            Self.workloads.contains(kind), "produce, consume, end-to-end, run, queue or znode")
         try checkHead()
         let isZnode = kind == "znode"
         let unit = isZnode ? "operations" : "records"
@@ -70,8 +72,19 @@ struct ResultCheck {
         for name in ["mbPerSecond", "failed", "failedRecords", "startedAtMs"] {
             try self[name].number(orNull: true)
         }
-        for name in ["errors", "broker", "own"] {
+        for name in ["errors", "broker", "own", "books", "backlog"] {
             for figure in try self[name].members() { try figure.number(orNull: true) }
+        }
+
+        if self["warnings"].value != nil {
+            for warning in try self["warnings"].elements() { _ = try warning.text() }
+        }
+        if self["capacity"].value != nil {
+            try self["capacity"]["p99TargetMs"].number(orNull: true)
+            for trial in try self["capacity"]["trials"].elements() {
+                for name in ["targetRecordsPerSecond", "recordsPerSecond"] { try trial[name].number() }
+                try trial["p99"].number(orNull: true)
+            }
         }
 
         // A znode result has its latencies by operation.
@@ -94,7 +107,9 @@ struct ResultCheck {
         if series.value == nil { return }
         let times = try series["seconds"].column()
         try series["seconds"].require(zip([0] + times, times).allSatisfy { $0 < $1 }, "increasing times")
-        for name in [unit, "failed"] + (isZnode ? [] : ["bytes"]) {
+        for name in [unit, "failed"] + (isZnode ? [] : ["bytes"])
+            + (series["backlog"].value == nil ? [] : ["backlog"])
+        {
             try series[name].column(count: times.count)
         }
         for latency in try byOperation(series["latencyMs"]) {
@@ -104,7 +119,7 @@ struct ResultCheck {
 
     // MARK: - Fields
 
-    private subscript(name: String) -> ResultCheck { child(value?[name], path.isEmpty ? name : ".\(name)") }
+    subscript(name: String) -> ResultCheck { child(value?[name], path.isEmpty ? name : ".\(name)") }
 
     private func child(_ value: JSON?, _ step: String) -> ResultCheck {
         var child = ResultCheck(value, place: place)
@@ -112,16 +127,39 @@ struct ResultCheck {
         return child
     }
 
-    private func require(_ condition: Bool, _ expected: String) throws(Problem) {
+    func require(_ condition: Bool, _ expected: String) throws(Problem) {
         if condition { return }
         throw Problem("\(place)\(path) \(value == nil ? "is missing" : "must be \(expected)")")
     }
 
-    private func number(orNull: Bool = false) throws(Problem) {
+    @discardableResult
+    func number(orNull: Bool = false) throws(Problem) -> Double {
         try require(value.map { ($0.number ?? -1) >= 0 } ?? orNull, "a number of at least 0")
+        return value?.number ?? 0
     }
 
-    private func elements() throws(Problem) -> [ResultCheck] {
+    func count(orNegative: Bool = false) throws(Problem) -> Int {
+        let count = Int(value?.integer ?? .max)
+        try require(((orNegative ? -Self.countMax : 0)...Self.countMax).contains(count), "a count")
+        return count
+    }
+
+    func text() throws(Problem) -> String {
+        try require(value?.string != nil, "text")
+        return value?.string ?? ""
+    }
+
+    /// A flat array in which a count follows each value.
+    func pairs() throws(Problem) -> [(value: Int, count: Int)] {
+        let numbers = value?.items.map { Int($0.integer ?? -1) } ?? []
+        let isValid =
+            value?.array != nil && numbers.count % 2 == 0
+            && numbers.allSatisfy { $0 >= 0 && $0 <= Self.countMax }
+        try require(isValid, "pairs of counts")
+        return stride(from: 0, to: numbers.count, by: 2).map { (numbers[$0], numbers[$0 + 1]) }
+    }
+
+    func elements() throws(Problem) -> [ResultCheck] {
         try require(value?.array != nil, "an array")
         return (value?.array ?? []).enumerated().map { child($1, "[\($0)]") }
     }

@@ -45,6 +45,8 @@ package protocol ClusterScopedResponse {
 extension DescribeLogDirsResponse: ClusterScopedResponse {}
 extension AlterPartitionReassignmentsResponse: ClusterScopedResponse {}
 extension ListPartitionReassignmentsResponse: ClusterScopedResponse {}
+extension DescribeBalanceResponse: ClusterScopedResponse {}
+extension AlterBalanceResponse: ClusterScopedResponse {}
 extension DescribeClusterResponse: ClusterScopedResponse {}
 
 /// Prints the error of an admin operation. Nil for other errors.

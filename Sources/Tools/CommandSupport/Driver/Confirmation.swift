@@ -4,6 +4,10 @@ import Glibc
 package enum Confirmation {
     package static var hasTerminal: Bool { isatty(STDIN_FILENO) == 1 }
 
+    /// The command was typed at a terminal that would show a question. An interactive shell makes each command the
+    /// leader of the foreground process group, while a script's commands stay in the script's group.
+    package static var isTyped: Bool { tcgetpgrp(STDIN_FILENO) == getpid() && isatty(STDERR_FILENO) == 1 }
+
     /// - Throws: `ExitCode` unless the user types yes.
     package static func require(_ question: String) throws {
         // An open session blocks these signals, and Control-C must end the prompt.

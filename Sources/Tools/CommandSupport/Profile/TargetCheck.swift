@@ -35,7 +35,8 @@ package enum Impact: Comparable {
             self = request.validateOnly ? .readOnly : mayDeleteRecords ? .destructive : .change
         case is CreatePartitionsRequest, is AlterPartitionReassignmentsRequest, is CreateAclsRequest,
             is AlterClientQuotasRequest, is AddRaftVoterRequest, is CreateDelegationTokenRequest,
-            is RenewDelegationTokenRequest, is AlterShareGroupOffsetsRequest:
+            is RenewDelegationTokenRequest, is AlterShareGroupOffsetsRequest, is AlterBalanceRequest,
+            is AlterReplicaLogDirsRequest:
             self = .change
         default: self = .readOnly
         }

@@ -93,7 +93,8 @@ package struct BearerCredentials: Sendable {
             )
         }
         settings.scope = properties[prefix + "scope"] ?? options["scope"]
-        settings.encodesCredentials = try properties.boolean(prefix + "header.urlencode") ?? false
+        settings.encodesCredentials =
+            try properties.boolean(prefix + "header.urlencode") ?? settings.encodesCredentials
         // As in both clients, the brokers' trust store does not apply to the identity provider.
         settings.tls = try properties.parse(ClientCredentials.jaas) { try TLSSettings { options[$0] } }
         if let path = properties["https.ca.location"], path != "probe" {

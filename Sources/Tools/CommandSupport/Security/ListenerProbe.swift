@@ -64,8 +64,7 @@ package struct ListenerProbe {
     /// A SASL listener responds to an unknown mechanism with the list of its own (KIP-43).
     /// - Returns: no mechanisms for a listener without SASL, and nil if there is no Kafka response.
     private func saslMechanisms(tls: TLSContext?) -> [String]? {
-        var request = SaslHandshakeRequest()
-        request.mechanism = "PROBE"
+        let request = SaslHandshakeRequest(mechanism: "PROBE")
         do {
             let connection = try BlockingConnection(to: endpoint, tls: tls, timeoutMs: Self.timeoutMs)
             try connection.send(

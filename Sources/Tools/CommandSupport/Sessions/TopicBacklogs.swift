@@ -37,6 +37,8 @@ package struct TopicBacklogs {
         var unfinished: Int64?
     }
 
+    /// Every group could be checked.
+    package private(set) var isComplete: Bool = true
     private var groups: [ExactText: (isQueue: Bool, positions: [Position])] = [:]
     private var starts: [TopicPartition: Int64] = [:]
     private var ends: [TopicPartition: Int64] = [:]
@@ -50,7 +52,7 @@ package struct TopicBacklogs {
         if existing.isEmpty { return }
         session.outageTimeoutMs = Self.timeoutMs
         defer { session.outageTimeoutMs = nil }
-        var isComplete = readPositions(in: existing, session)
+        isComplete = readPositions(in: existing, session)
         addDeadLetters(in: existing, session)
         let lookup = OffsetLookup(session)
         let wanted = places

@@ -51,6 +51,10 @@ func explainingBackupErrors<Value>(
         throw Failure.failed("\(error.resource): \(brokerProblem(error.code, error.message, needs: needs))")
     } catch ClientError.broker(let code, let message?) where !code.isAuthorizationFailure {
         throw Failure.failed(message)
+    } catch ClientError.unsupported {
+        throw Failure.failed(
+            "the broker is too old for this command, or is not Needletail. Upgrade all brokers; until then, 'cluster restore --from URL --dry-run' shows the newest restore point"
+        )
     } catch let error as ClientError {
         throw Failure.failed(error.explained(needs: needs))
     }

@@ -3,6 +3,7 @@ import Metadata
 import ObjectStores
 import Ports
 import RemoteLog
+import Server
 import Vocabulary
 
 /// What `cluster recover` reads from the bucket and writes to it.
@@ -33,13 +34,25 @@ struct BucketRecovery {
         }
     }
 
-    func claimObjects(for history: UUID128) throws(StartError) {
-        guard let bucket, let claim = BucketCatchUp.claim(on: image, by: history) else { return }
+    /// Claims the old history's objects for the new one.
+    func apply(_ recovery: OfflineRecovery) throws(StartError) {
+        guard let bucket else { return try recovery.apply() }
         let store = PooledObjectStore(bucket)
         defer { store.stop() }
-        do { _ = try store.run(ObjectRequest(claim)) } catch {
-            throw StartError(
-                "Cannot write to the bucket (\(error)). Give this command the broker's access to it.")
+        var claim: ObjectRequest.Operation?
+        do {
+            try recovery.apply { history throws(StartError) in
+                claim = BucketCatchUp.claim(on: image, by: history)
+                do { if let claim { _ = try store.run(ObjectRequest(claim)) } } catch {
+                    throw StartError(
+                        "Cannot write to the bucket (\(error)). Give this command the broker's access to it.")
+                }
+                return catchUp.records
+            }
+        } catch {
+            // The next attempt has another id, and would take this claim for that of a second cluster.
+            if case .put(let key, _)? = claim { _ = try? store.run(ObjectRequest(.delete([key]))) }
+            throw error
         }
     }
 }

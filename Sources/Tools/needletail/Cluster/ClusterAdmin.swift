@@ -23,6 +23,11 @@ struct HTTPOptions: ParsableArguments {
         let config = source.with(address: self.http)
         let http = try self.http ?? config.profileAddress(.http) ?? "127.0.0.1:8080"
         try TargetCheck(config, address: http).allow(.change)
+        return try Self.send("POST", path, to: http, config, timeoutMs: requestTimeout)
+    }
+
+    /// - Throws: `ExitCode` after its line was printed.
+    static func send(_ method: String, _ path: String, to http: String, _ config: CommandConfigOption, timeoutMs: Int64) throws -> String {
         let scheme = ["http://", "https://"].first(where: http.hasPrefix)
         guard let place = HostAndPort(argument: String(http.dropFirst(scheme?.count ?? 0).prefix { $0 != "/" })) else {
             throw Failure.failed("'\(http)' is not host:port; pass a broker's HTTP listener with --http")
@@ -32,8 +37,8 @@ struct HTTPOptions: ParsableArguments {
         // Unlike SCRAM, HTTP sends the password itself, so without TLS that takes an explicit http://.
         let withholdsCredentials = client.credentials != nil && !usesTLS && scheme == nil
         let (status, body) = try HTTPPost.send(
-            to: Endpoint(host: place.host, port: Int32(place.port)), path, tls: usesTLS ? client.requiredTLS() : nil,
-            authorization: withholdsCredentials ? nil : client.credentials?.httpAuthorization(), timeoutMs: requestTimeout)
+            to: Endpoint(host: place.host, port: Int32(place.port)), path, method: method, tls: usesTLS ? client.requiredTLS() : nil,
+            authorization: withholdsCredentials ? nil : client.credentials?.httpAuthorization(), timeoutMs: timeoutMs)
         if status == 401 || status == 403 {
             let remedy = withholdsCredentials ? "to send the credentials unencrypted, use --http http://\(http)" : "check the credentials in --command-config"
             throw Failure.failed("\(body.isEmpty ? "HTTP status \(status)" : body) (\(remedy))")

@@ -14,6 +14,7 @@ struct ClusterCommand: ParsableCommand {
         discussion: """
             Examples:
               needletail cluster status
+              needletail cluster can-stop 2 --wait
               needletail cluster brokers --fenced
               needletail cluster quorum
               needletail cluster add-voter 4 --directory-id O1yZyXQqRHu1cWrCvCMsJQ --endpoint broker4:9093
@@ -26,7 +27,7 @@ struct ClusterCommand: ParsableCommand {
               needletail cluster recover broker.properties
             """,
         subcommands: [
-            ClusterStatus.self, ClusterBrokers.self, ClusterQuorum.self, ClusterAddVoter.self,
+            ClusterStatus.self, ClusterCanStop.self, ClusterDiagnostics.self, ClusterBrokers.self, ClusterQuorum.self, ClusterAddVoter.self,
             ClusterRemoveVoter.self, ClusterTransferLeadership.self, ClusterSnapshot.self,
             ClusterCordon.self, ClusterDrain.self, ClusterRebalance.self, ClusterUnregister.self,
             ClusterUpgrade.self, ClusterRecover.self, ClusterRestore.self, ClusterResetBucket.self,

@@ -1,5 +1,7 @@
 import Admin
 import ArgumentParser
+import BalancePlanner
+import BalancingAdmin
 import Client
 import ClientRuntime
 import CommandSupport
@@ -52,30 +54,18 @@ struct ClusterDrain: ParsableCommand {
 
     func run() throws {
         let session = try AdminSession(connection)
-        let cluster = try ClusterSurvey(session)
-        let broker = cluster.brokers.first { $0.id.value == id }
+        let broker = try session.describeNodes().brokers.first { $0.brokerId == id }
         // An unregistered broker can still be assigned replicas.
-        guard broker != nil || !session.view.partitions(where: { $0.replicas.contains(id) }).isEmpty else {
+        guard try broker != nil || !session.refresh(topics: nil).partitions(where: { $0.replicas.contains(id) }).isEmpty else {
             throw Failure.failed("broker \(id) does not exist; run 'needletail cluster brokers --fenced' to list the brokers")
         }
-        let plan = cluster.plan(draining: BrokerID(id))
-        if let stuck = plan.stuck.first {
-            let others = plan.stuck.count > 1 ? " and \(count(plan.stuck.count - 1, "more partition"))" : ""
-            throw Failure.failed(
-                "\(stuck.topic)-\(stuck.partition)\(others) cannot leave broker \(id): "
-                    + "every eligible broker already has a replica; add a broker, uncordon one with "
-                    + "'needletail cluster cordon ID --undo', or lower the replication factor")
-        }
-        if moves.dryRun { return try MoveRun(session, cluster, moves, connection).carryOut(plan.moves) }
+        let watch = try MoveWatch(.drain(BrokerID(id)), moves, session, connection)
+        if moves.dryRun { return watch.printPlan() }
         // One that is away gets nothing new as it is.
         if broker?.isFenced == false { try MoveOperations(session).cordon(id) }
-        let run = MoveRun(session, cluster, moves, connection)
-        try run.carryOut(plan.moves)
-        // What an earlier run began, and what was made there before it was cordoned.
-        try run.finishOpenMoves(from: id)
-        let rest = try ClusterSurvey(session).partitions.count { $0.replicas.contains(BrokerID(id)) }
-        if rest > 0 { throw Failure.failed("broker \(id) was assigned \(count(rest, "partition")) during the drain; run the command again") }
+        try watch.run()
         if broker == nil { return print("broker \(id) is drained") }
+        if broker?.isFenced == true { complain("warning: broker \(id) was not running, so it is not cordoned; if it returns, it can get replicas again") }
         print("broker \(id) is drained; to remove it permanently, stop it and run 'needletail cluster unregister \(id)'")
     }
 }
@@ -84,7 +74,7 @@ struct ClusterRebalance: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rebalance", abstract: "Spread partitions evenly over the brokers.",
         discussion: """
-            Balances replica counts, data size and leadership while keeping the number of moves low. Run it \
+            Repairs racks and filling disks, and evens out topics, data size and leadership with few moves. Run it \
             after adding a broker, or after a long outage of one. If you interrupt the command, \
             reassignments in progress continue. Run it again to move the rest.
 
@@ -97,11 +87,9 @@ struct ClusterRebalance: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let session = try AdminSession(connection)
-        let cluster = try ClusterSurvey(session)
-        let plan = BalancePlan(brokers: cluster.candidates(leaving: nil), partitions: cluster.partitions)
-        if plan.moves.isEmpty { return print("the cluster is balanced") }
-        try MoveRun(session, cluster, moves, connection).carryOut(plan.moves)
+        let watch = try MoveWatch(.rebalance, moves, AdminSession(connection), connection)
+        guard watch.hasWork else { return print(watch.plan.unmet.isEmpty ? "the cluster is balanced" : "no move would improve the balance") }
+        if moves.dryRun { watch.printPlan() } else { try watch.run() }
     }
 }
 
@@ -127,9 +115,7 @@ struct ClusterUnregister: ParsableCommand {
         let brokers = session.usesControllers ? [] : try session.describeNodes().brokers
         if brokers.contains(where: { $0.brokerId == id && !$0.isFenced }) { throw Failure.failed("broker \(id) is still running; stop it first") }
         let view = try session.refresh(topics: nil)
-        var request = UnregisterBrokerRequest()
-        request.brokerId = id
-        let response = try session.call(request, to: .any)
+        let response = try session.call(UnregisterBrokerRequest(brokerId: id), to: .any)
         let code = ErrorCode.of(response.errorCode)
         guard code == .none || code == .brokerIdNotRegistered && voter != nil else {
             throw Failure.failed("broker \(id): \(brokerProblem(code, response.errorMessage))")

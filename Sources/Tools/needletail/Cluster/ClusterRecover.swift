@@ -53,10 +53,7 @@ struct ClusterRecover: ParsableCommand {
                 )
             }
             if !yes { try confirm() }
-            try recovery.apply { history throws(StartError) in
-                try bucket.claimObjects(for: history)
-                return bucket.catchUp.records
-            }
+            try bucket.apply(recovery)
             printNextSteps(after: recovery.plan, survivor: settings.nodeID)
         } catch let error as SettingsProblems {
             for problem in error.problems { complain("error: \(problem)") }

@@ -11,8 +11,9 @@ struct ClusterResetBucket: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "reset-bucket", abstract: "Give up a lost bucket, and upload the local logs again.",
         discussion: """
-            For a bucket that was emptied or replaced. Records that any replica lacks locally are lost \
-            permanently. The command refuses while a broker still finds the old bucket.
+            For a bucket that was emptied or replaced. Records that a leader lacks locally are lost \
+            permanently. The command refuses while a broker still finds the old bucket, or a follower \
+            has such records.
 
             Examples:
               needletail cluster reset-bucket --dry-run
@@ -21,7 +22,10 @@ struct ClusterResetBucket: ParsableCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Only check that the bucket is lost.") var dryRun: Bool = false
-    @Flag(help: "On a restored cluster, also give up the records in the original's bucket.") var force: Bool =
+    @Flag(
+        help:
+            "Also give up records that a follower, or the bucket of a restored cluster's original, still has."
+    ) var force: Bool =
         false
     @Flag(help: "Do not ask for confirmation.") var yes: Bool = false
     @Flag(help: "Print JSON.") var json: Bool = false
@@ -29,9 +33,7 @@ struct ClusterResetBucket: ParsableCommand {
     func run() throws {
         let session = try AdminSession(connection)
         // One broker with a mistyped URL must not decide for all.
-        for id in try session.refresh().brokers.keys.sorted() {
-            try send(validateOnly: true, to: .broker(id), session)
-        }
+        try send(validateOnly: true, to: session.refresh().brokers.keys.sorted().map { .broker($0) }, session)
         if !dryRun {
             guard yes || Confirmation.hasTerminal else {
                 throw ValidationError("This loses records permanently; add --yes.")
@@ -39,7 +41,10 @@ struct ClusterResetBucket: ParsableCommand {
             if !yes {
                 try connection.target().confirm("This gives up the records that were only in the bucket")
             }
-            try send(validateOnly: false, to: .any, session)
+            try send(validateOnly: false, to: [.any], session)
+            complain(
+                "warning: keep the leaders in place until 'topic describe' shows that their topics are uploaded again; a new leader with a shorter local log would delete the older records on every replica"
+            )
         }
         if json { return print(JSON.object([("reset", .bool(!dryRun)), ("dryRun", .bool(dryRun))])) }
         print(
@@ -47,14 +52,15 @@ struct ClusterResetBucket: ParsableCommand {
                 ? "no broker finds the old bucket" : "reset the bucket; the leaders upload their local logs")
     }
 
-    private func send(validateOnly: Bool, to target: AdminRoute, _ session: AdminSession) throws {
+    private func send(validateOnly: Bool, to targets: [AdminRoute], _ session: AdminSession) throws {
         var request = RestoreClusterRequest()
         (request.resetsBucket, request.validateOnly, request.force) = (true, validateOnly, force)
-        let response = try session.call(request, to: target)
-        guard response.errorCode != 0 else { return }
-        throw Failure.failed(
-            response.errorMessage
-                ?? brokerProblem(
-                    .of(response.errorCode), nil, needs: "alter and cluster-action on the cluster"))
+        // --force overrides the objections of all brokers, so all are shown.
+        let problems = try targets.map { try session.call(request, to: $0) }.filter { $0.errorCode != 0 }.map
+        {
+            $0.errorMessage
+                ?? brokerProblem(.of($0.errorCode), nil, needs: "alter and cluster-action on the cluster")
+        }
+        if !problems.isEmpty { throw Failure.failed(Set(problems).sorted().joined(separator: " ")) }
     }
 }

@@ -72,12 +72,10 @@ struct ClusterRestore: ParsableCommand {
         let inspection = PointInspection(points: selection.points(session), json: json)
         if list { return try inspection.list() }
         if verify { return try inspection.verify(at: selection.at) }
-        var request = RestoreClusterRequest()
-        (request.url, request.history) = (
-            selection.from ?? "", selection.history.flatMap { UUID128($0) } ?? .zero
-        )
-        (request.validateOnly, request.originalIsGone, request.force) = (dryRun, originalIsGone, force)
-        (request.timestamp, request.keepsExpired) = (selection.at ?? -1, keepExpired)
+        let request = RestoreClusterRequest(
+            url: selection.from ?? "", history: selection.history.flatMap { UUID128($0) } ?? .zero,
+            validateOnly: dryRun, originalIsGone: originalIsGone, force: force, timestamp: selection.at ?? -1,
+            keepsExpired: keepExpired)
         let response = try session.call(
             request, to: .any, versionMin: keepExpired ? 2 : selection.at == nil ? 0 : 1)
         guard response.errorCode == 0 else {

@@ -3,6 +3,7 @@ import ArgumentParser
 import Client
 import ClientRuntime
 import CommandSupport
+import Glibc
 import JSONValues
 import Messages
 import PlacementAdmin
@@ -50,7 +51,7 @@ struct ClusterStatus: ParsableCommand {
                     ("leaderlessPartitions", .int(Int64(leaderless))), ("underReplicatedPartitions", .int(Int64(underReplicated))),
                     ("underMinIsrPartitions", .int(Int64(diagnosis.underMinISR))), ("metadataVersion", .int(Int64(facts.metadataVersion))),
                     ("offlineSoleReplicas", .int(Int64(offline))),
-                    ("faultyNodes", .ints(diagnosis.faultyNodes)), ("problems", .array(diagnosis.problems.map(\.json))), ("notes", .array(diagnosis.notes.map(\.json))),
+                    ("faultyNodes", .ints(diagnosis.faultyNodes)), ("problems", diagnosis.problemsJSON), ("notes", .array(diagnosis.notes.map(\.json))),
             ]
             print(JSON.object(fields.map { ($0, unchecked.contains($0) ? .null : $1) }))
         } else {
@@ -71,10 +72,7 @@ struct ClusterStatus: ParsableCommand {
                     + (underReplicated == 0 ? "" : ", \(underReplicated) under-replicated")
                     + (voters.isEmpty ? "; last known state before the quorum was lost" : "")
             if !facts.isQuorumOnly { print(summary) }
-            for problem in diagnosis.problems {
-                print("problem     \(problem.message)")
-                print("  remedy    \(problem.remedy)")
-            }
+            printProblems(of: diagnosis)
             for note in diagnosis.notes {
                 print("note        \(note.message)")
                 print("  remedy    \(note.remedy)")
@@ -82,6 +80,19 @@ struct ClusterStatus: ParsableCommand {
         }
         if facts.featureProblems.values.contains(where: { !$0.isEmpty }) { throw ExitCode.failure }
         if !fenced.isEmpty || !silent.isEmpty || leaderless > 0 || offline > 0 || voters.isEmpty || !diagnosis.faultyNodes.isEmpty { throw ExitCode.failure }
+    }
+
+    /// Scripts get a `problem` line for each consequence too.
+    private func printProblems(of diagnosis: ClusterDiagnosis) {
+        let causes: [Int?] = isatty(STDOUT_FILENO) == 1 ? diagnosis.causes : diagnosis.problems.map { _ in nil }
+        for (index, problem) in diagnosis.problems.enumerated() where causes[index] == nil {
+            print("problem     \(problem.message)")
+            print("  remedy    \(problem.remedy)")
+            for (effect, cause) in zip(diagnosis.problems, causes) where cause == index {
+                print("  effect    \(effect.message)")
+                print("            \(effect.remedy)")
+            }
+        }
     }
 
     private static let brokerFields = [
@@ -103,19 +114,23 @@ struct ClusterBrokers: ParsableCommand {
             Examples:
               needletail cluster brokers
               needletail cluster brokers --fenced --json
+              needletail cluster brokers --sort produced
             """)
 
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Include fenced brokers.") var fenced = false
     @Flag(help: "Print one line of JSON per broker.") var json = false
+    @OptionGroup var traffic: RateOptions
 
     func run() throws {
         let session = try AdminSession(connection)
         let response = try session.call(AdminRequests.describeCluster(includeFenced: fenced), to: .any)
         let cordoned = try cordonStates(of: response.brokers.filter { !$0.isFenced }.map(\.brokerId).sorted(), session)
         let controller = try quorumLeader(session) ?? response.controllerId
-        var rows = [["broker", "address", "rack", "state"]]
-        for broker in response.brokers.sorted(by: { $0.brokerId < $1.brokerId }) {
+        let rates = try traffic.read(session)
+        var rows = [["broker", "address", "rack", "state"] + traffic.columns]
+        for broker in traffic.sorted(response.brokers.sorted { $0.brokerId < $1.brokerId }, by: { rates?[BrokerID($0.brokerId)] }) {
+            let rate = rates?[BrokerID(broker.brokerId)]
             let isController = broker.brokerId == controller
             if json {
                 print(
@@ -124,12 +139,13 @@ struct ClusterBrokers: ParsableCommand {
                         ("port", .int(Int64(broker.port))), ("rack", broker.rack.map(JSON.string) ?? .null),
                         ("fenced", .bool(broker.isFenced)), ("controller", .bool(isController)),
                         ("cordoned", cordoned[broker.brokerId].map(JSON.bool) ?? .null),
-                    ]))
+                    ]).adding(traffic.fields(rate)))
             }
             rows.append([
                 "\(broker.brokerId)", Endpoint(host: broker.host, port: broker.port).description, broker.rack ?? "-",
                 (broker.isFenced ? "fenced" : isController ? "controller" : "up") + (cordoned[broker.brokerId] == true ? ",cordoned" : ""),
             ])
+            rows[rows.count - 1] += traffic.cells(rate)
         }
         if !json { printTable(rows) }
     }

@@ -63,12 +63,11 @@ struct ClusterUpgrade: ParsableCommand {
 
     /// - Returns: why the controller refused, or nil.
     private func update(_ session: AdminSession, validateOnly: Bool) throws -> String? {
-        var update = UpdateFeaturesRequest.FeatureUpdateKey()
-        (update.feature, update.maxVersionLevel) = (MetadataVersion.feature, Self.latest)
-        var request = UpdateFeaturesRequest()
-        request.featureUpdates = [update]
-        request.validateOnly = validateOnly
-        request.timeoutMs = Int32(clamping: connection.requestTimeout)
+        let update = UpdateFeaturesRequest.FeatureUpdateKey(
+            feature: MetadataVersion.feature, maxVersionLevel: Self.latest)
+        let request = UpdateFeaturesRequest(
+            timeoutMs: Int32(clamping: connection.requestTimeout), featureUpdates: [update],
+            validateOnly: validateOnly)
         let limit = now().adding(milliseconds: Self.settleMs)
         repeat {
             let response = try session.call(request, to: .any, versionMin: 1)

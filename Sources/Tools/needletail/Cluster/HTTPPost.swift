@@ -4,15 +4,15 @@ import CommandSupport
 import HTTPClients
 import TLS
 
-/// One POST without a body to a broker's HTTP listener, and its answer. Blocks.
+/// One request without a body to a broker's HTTP listener, and its answer. Blocks.
 enum HTTPPost {
     /// - Returns: the status and the body's text without its last line end.
     /// - Throws: `ExitCode` after its line was printed.
     static func send(
-        to endpoint: Endpoint, _ path: String, tls: TLSContext?, authorization: String?, timeoutMs: Int64
+        to endpoint: Endpoint, _ path: String, method: String, tls: TLSContext?, authorization: String?, timeoutMs: Int64
     ) throws -> (status: Int, body: String) {
         var request = HTTPMessage(
-            method: "POST", url: HTTPURL(host: endpoint.host, port: UInt16(endpoint.port), usesTLS: tls != nil, path: path), headers: [header: "yes"])
+            method: method, url: HTTPURL(host: endpoint.host, port: UInt16(endpoint.port), usesTLS: tls != nil, path: path), headers: [header: "yes"])
         request.headers["authorization"] = authorization
         do throws(HTTPError) {
             let response = try HTTPClient(tls: { tls! }).perform(request, Deadline(timeoutMs: timeoutMs))

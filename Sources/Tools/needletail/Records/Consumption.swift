@@ -115,6 +115,10 @@ final class Consumption {
             complain(
                 "warning: \(place): an unclean election has replaced the records from offset \(offset); reading the new ones"
             )
+        case .positionUnverified(let place, let offset):
+            complain(
+                "warning: \(place): the log lacks the leader epoch of offset \(offset); after an unclean election or a restore, earlier records may be unread"
+            )
         case .outage(.coordinator, let reason):
             complain("warning: the coordinator of group \(group) is unavailable (\(reason)); retrying")
         case .outageEnded(.coordinator): complain("reconnected to the coordinator of group \(group)")

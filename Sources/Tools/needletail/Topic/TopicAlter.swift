@@ -7,7 +7,6 @@ import CommandSupport
 import Configuration
 import Messages
 import Metadata
-import PlacementAdmin
 import Vocabulary
 
 struct TopicAlter: ParsableCommand {
@@ -75,14 +74,9 @@ struct TopicAlter: ParsableCommand {
 
     private func setReplicationFactor(to factor: Int, _ session: AdminSession) throws {
         _ = try OffsetLookup(session).partitions(of: [name], numbers: [])
-        let cluster = try ClusterSurvey(session)
-        guard let plan = ReplicationFactorPlan(topic: name, factor: factor, brokers: cluster.candidates(leaving: nil), partitions: cluster.partitions) else {
-            throw Failure.failed("fewer than \(factor) brokers are running and not cordoned; run 'needletail cluster brokers --fenced'")
-        }
-        let run = MoveRun(session, cluster, moves, connection)
-        try run.carryOut(plan.moves)
-        if moves.dryRun { return }
-        try run.finishOpenMoves(of: name)
+        let watch = try MoveWatch(.replicationFactor(topic: name, Int32(factor)), moves, session, connection)
+        if moves.dryRun { return watch.printPlan() }
+        try watch.run()
         print("\(name): replication factor \(factor)")
     }
 

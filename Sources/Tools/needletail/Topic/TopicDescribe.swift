@@ -19,6 +19,7 @@ struct TopicDescribe: ParsableCommand {
               needletail topic describe orders
               needletail topic describe orders --all-configs --json
               needletail topic describe --under-replicated
+              needletail topic describe orders --sort produced
             """)
 
     @Argument(help: "Names of the topics. (default: all)") var names: [String] = []
@@ -27,6 +28,7 @@ struct TopicDescribe: ParsableCommand {
     @Flag(help: "Print one line of JSON per topic.") var json = false
     @Flag(help: "Show only partitions with replicas outside the ISR.") var underReplicated = false
     @Flag(help: "Show only partitions without a leader, or whose only replica is offline.") var unavailable = false
+    @OptionGroup var traffic: RateOptions
 
     func run() throws {
         let session = try AdminSession(connection)
@@ -50,13 +52,15 @@ struct TopicDescribe: ParsableCommand {
         let tiered: Set<String> = Set(known.filter { isTiered(configs[$0] ?? []) })
         // Only the leaders that have just responded are asked.
         let sizes = try TieredSizes(of: starts.keys.filter { tiered.contains($0.topic) }, session)
-        for (name, places) in zip(known, shown) {
+        let rates = try traffic.read(session, partitionsOf: known)
+        for (name, unsorted) in traffic.sorted(Array(zip(known, shown)), by: { rates?[$0.0] }) {
+            let places = traffic.sorted(unsorted) { rates?[$0] }
             let topic = view.topics[name]!
             if underReplicated || unavailable, places.isEmpty { continue }
             if json {
-                print(asJSON(name, topic, places, starts, ends, configs[name] ?? [], sizes))
+                print(asJSON(name, topic, places, starts, ends, configs[name] ?? [], sizes, rates))
             } else {
-                printText(name, topic, places, starts, ends, configs[name] ?? [], sizes)
+                printText(name, topic, places, starts, ends, configs[name] ?? [], sizes, rates)
             }
         }
         if failed { throw ExitCode.failure }
@@ -111,13 +115,14 @@ struct TopicDescribe: ParsableCommand {
 
     private func printText(
         _ name: String, _ topic: ClusterView.Topic, _ places: [TopicPartition], _ starts: [TopicPartition: Int64],
-        _ ends: [TopicPartition: Int64], _ configs: [Config], _ sizes: TieredSizes
+        _ ends: [TopicPartition: Int64], _ configs: [Config], _ sizes: TieredSizes, _ rates: TrafficRates?
     ) {
         let id = topic.id == .zero ? "" : "  id \(topic.id)"
         print("\(name)\(id)  \(count(topic.partitions.count, "partition"))")
         for config in configs { print("  \(config.name)=\(config.value ?? "(hidden)")") }
         var rows = [["partition", "leader", "epoch", "replicas", "isr", "start", "end"]]
         if sizes.includes(name) { rows[0] += TieredSizes.columns }
+        rows[0] += traffic.columns
         for place in places {
             let partition = topic.partitions[Int(place.partition)]
             let cells: [String] = [
@@ -127,14 +132,14 @@ struct TopicDescribe: ParsableCommand {
                 partition.isr.map(String.init).joined(separator: ","),
                 starts[place].map(String.init) ?? "-", ends[place].map(String.init) ?? "-",
             ]
-            rows.append(cells + sizes.cells(of: place))
+            rows.append(cells + sizes.cells(of: place) + traffic.cells(rates?[place]))
         }
         printTable(rows, indent: 2)
     }
 
     private func asJSON(
         _ name: String, _ topic: ClusterView.Topic, _ places: [TopicPartition], _ starts: [TopicPartition: Int64],
-        _ ends: [TopicPartition: Int64], _ configs: [Config], _ sizes: TieredSizes
+        _ ends: [TopicPartition: Int64], _ configs: [Config], _ sizes: TieredSizes, _ rates: TrafficRates?
     ) -> JSON {
         let partitions = places.map { place -> JSON in
             let partition = topic.partitions[Int(place.partition)]
@@ -145,7 +150,7 @@ struct TopicDescribe: ParsableCommand {
                 ("isr", .ints(partition.isr)), ("start", starts[place].map(JSON.int) ?? .null),
                 ("end", ends[place].map(JSON.int) ?? .null),
             ]
-            return JSON.object(fields + sizes.fields(of: place))
+            return JSON.object(fields + sizes.fields(of: place)).adding(traffic.fields(rates?[place]))
         }
         return .object([
             ("topic", .string(name)), ("id", .string("\(topic.id)")), ("internal", .bool(topic.isInternal)),

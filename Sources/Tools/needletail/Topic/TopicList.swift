@@ -15,15 +15,20 @@ struct TopicList: ParsableCommand {
             Examples:
               needletail topic list
               needletail topic list --internal --json
+              needletail topic list --sort produced
             """)
 
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Include internal topics.") var `internal` = false
     @Flag(help: "Print one line of JSON per topic.") var json = false
+    @OptionGroup var traffic: RateOptions
 
     func run() throws {
-        let view = try AdminSession(connection).refresh(topics: nil)
-        for (name, topic) in view.sortedTopics where `internal` || !topic.isInternal
+        let session = try AdminSession(connection)
+        let view = try session.refresh(topics: nil)
+        let rates = try traffic.read(session)
+        var rows = [["topic"] + traffic.columns]
+        for (name, topic) in traffic.sorted(view.sortedTopics, by: { rates?[$0.name] }) where `internal` || !topic.isInternal
         {
             if json {
                 print(
@@ -31,11 +36,14 @@ struct TopicList: ParsableCommand {
                         ("topic", .string(name)), ("id", .string("\(topic.id)")),
                         ("partitions", .int(Int64(topic.partitions.count))),
                         ("internal", .bool(topic.isInternal)),
-                    ]))
+                    ]).adding(traffic.fields(rates?[name])))
+            } else if let rates {
+                rows.append([name] + traffic.cells(rates[name]))
             } else {
                 print(name)
             }
         }
+        if rows.count > 1 { printTable(rows) }
     }
 }
 
@@ -43,7 +51,8 @@ struct TopicDelete: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "delete", abstract: "Delete topics and all their records.",
         discussion: """
-            Warns of records that a group has not finished.
+            Warns of records that a group has not finished, and at a terminal then asks for confirmation. A topic \
+            with deletion.protection.enable=true cannot be deleted.
 
             Example:
               needletail topic delete orders payments
@@ -53,6 +62,7 @@ struct TopicDelete: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Succeed if a topic does not exist.") var ifExists = false
     @Flag(help: "Allow deleting internal topics, which loses all committed offsets, transaction state or schemas.") var force = false
+    @Flag(help: "Do not ask for confirmation.") var yes: Bool = false
 
     func validate() throws {
         if !force, let name = names.first(where: TopicName.isInternal) {
@@ -62,8 +72,12 @@ struct TopicDelete: ParsableCommand {
 
     func run() throws {
         let session = try force ? AdminSession(connection, requiredClientID: InternalTopic.forceDeleteClientID) : AdminSession(connection)
-        let backlogs = try TopicBacklogs(of: names, session).backlogs()
+        let unread = try TopicBacklogs(of: names, session)
+        let backlogs = unread.backlogs()
         for backlog in backlogs { complain("warning: deleting \(backlog.topic) deletes \(backlog)") }
+        if !yes, Confirmation.isTyped, !backlogs.isEmpty || !unread.isComplete {
+            try connection.target().confirm("This deletes \(names.joined(separator: ", "))")
+        }
         let response = try session.call(AdminRequests.deleteTopics(names), versionMax: 5)
         var failed = false
         for topic in response.responses {

@@ -52,8 +52,8 @@ final class TransactionSession {
         guard known.transactionState == "Ongoing" || known.transactionState.hasPrefix("Prepare") else {
             throw Failure.failed("\(id) has no open transaction; its producer was not fenced")
         }
-        var request = InitProducerIdRequest()
-        (request.transactionalId, request.transactionTimeoutMs) = (id, known.transactionTimeoutMs)
+        let request = InitProducerIdRequest(
+            transactionalId: id, transactionTimeoutMs: known.transactionTimeoutMs)
         let response = try session.call(request, to: .transaction(id.exact), versionMax: 5)
         if response.errorCode != 0 { throw Failure.failed(transactionProblem(id, .of(response.errorCode))) }
     }
@@ -64,12 +64,10 @@ final class TransactionSession {
 
     /// Producers that have a transaction open there.
     private func open(in places: [TopicPartition], of leader: BrokerID) throws -> [(TopicPartition, Producer)] {
-        var request = DescribeProducersRequest()
-        request.topics = places.byTopic.map { name, places in
-            var topic = DescribeProducersRequest.TopicRequest()
-            (topic.name, topic.partitionIndexes) = (name, places.map(\.partition))
-            return topic
-        }
+        let request = DescribeProducersRequest(
+            topics: places.byTopic.map { name, places in
+                .init(name: name, partitionIndexes: places.map(\.partition))
+            })
         let topics = try session.call(request, to: .broker(leader)).topics
         for topic in topics {
             guard let denial = topic.partitions.lazy.map({ ErrorCode.of($0.errorCode) }).first(where: \.isAuthorizationFailure) else { continue }
@@ -119,14 +117,12 @@ final class TransactionSession {
         guard let producer = try open(in: [place], of: leader).first(where: { $0.1.currentTxnStartOffset == startOffset })?.1 else {
             throw Failure.failed("\(place) has no open transaction that begins at offset \(startOffset)")
         }
-        var topic = WriteTxnMarkersRequest.WritableTxnMarkerTopic()
-        (topic.name, topic.partitionIndexes) = (place.topic, [place.partition])
-        var marker = WriteTxnMarkersRequest.WritableTxnMarker()
-        (marker.producerId, marker.producerEpoch, marker.topics) = (producer.producerId, Int16(clamping: producer.producerEpoch), [topic])
-        marker.coordinatorEpoch = max(0, producer.coordinatorEpoch)
-        var request = WriteTxnMarkersRequest()
-        request.markers = [marker]
-        let response = try session.call(request, to: .broker(leader))
+        let topic = WriteTxnMarkersRequest.WritableTxnMarkerTopic(
+            name: place.topic, partitionIndexes: [place.partition])
+        let marker = WriteTxnMarkersRequest.WritableTxnMarker(
+            producerId: producer.producerId, producerEpoch: Int16(clamping: producer.producerEpoch),
+            topics: [topic], coordinatorEpoch: max(0, producer.coordinatorEpoch))
+        let response = try session.call(WriteTxnMarkersRequest(markers: [marker]), to: .broker(leader))
         let error = ErrorCode.of(response.markers.first?.topics.first?.partitions.first?.errorCode ?? 0)
         if error != .none { throw Failure.failed("\(place): \(brokerProblem(error, nil))") }
     }

@@ -50,15 +50,10 @@ struct TokenSession {
     init(_ connection: ConnectionOptions) throws { session = try AdminSession(connection) }
 
     func create(owner: TokenPrincipal?, renewers: [TokenPrincipal], maxLifetimeMs: Int64) throws -> Token {
-        var request = CreateDelegationTokenRequest()
-        request.ownerPrincipalType = owner == nil ? nil : TokenPrincipal.type
-        request.ownerPrincipalName = owner?.name
-        request.maxLifetimeMs = maxLifetimeMs
-        request.renewers = renewers.map { principal in
-            var renewer = CreateDelegationTokenRequest.CreatableRenewers()
-            (renewer.principalType, renewer.principalName) = (TokenPrincipal.type, principal.name)
-            return renewer
-        }
+        let request = CreateDelegationTokenRequest(
+            ownerPrincipalType: owner == nil ? nil : TokenPrincipal.type, ownerPrincipalName: owner?.name,
+            renewers: renewers.map { .init(principalType: TokenPrincipal.type, principalName: $0.name) },
+            maxLifetimeMs: maxLifetimeMs)
         let response = try session.call(request, versionMin: 3)
         try Self.check(response.errorCode)
         return Token(
@@ -71,14 +66,11 @@ struct TokenSession {
 
     /// Oldest first.
     func list(owners: [TokenPrincipal]) throws -> [Token] {
-        var request = DescribeDelegationTokenRequest()
         let wanted = owners.map { principal in
-            var owner = DescribeDelegationTokenRequest.DescribeDelegationTokenOwner()
-            (owner.principalType, owner.principalName) = (TokenPrincipal.type, principal.name)
-            return owner
+            DescribeDelegationTokenRequest.DescribeDelegationTokenOwner(
+                principalType: TokenPrincipal.type, principalName: principal.name)
         }
-        request.owners = wanted.isEmpty ? nil : wanted
-        let response = try session.call(request)
+        let response = try session.call(DescribeDelegationTokenRequest(owners: wanted.isEmpty ? nil : wanted))
         try Self.check(response.errorCode)
         let tokens = response.tokens.map { token in
             Token(
@@ -92,8 +84,7 @@ struct TokenSession {
 
     /// - Returns: the new expiry time.
     func renew(_ id: String, periodMs: Int64) throws -> Int64 {
-        var request = RenewDelegationTokenRequest()
-        (request.hmac, request.renewPeriodMs) = (try hmac(of: id), periodMs)
+        let request = RenewDelegationTokenRequest(hmac: try hmac(of: id), renewPeriodMs: periodMs)
         let response = try session.call(request)
         try Self.check(response.errorCode)
         return response.expiryTimestampMs
@@ -101,8 +92,7 @@ struct TokenSession {
 
     /// - Returns: the new expiry time.
     func expire(_ id: String, afterMs: Int64) throws -> Int64 {
-        var request = ExpireDelegationTokenRequest()
-        (request.hmac, request.expiryTimePeriodMs) = (try hmac(of: id), afterMs)
+        let request = ExpireDelegationTokenRequest(hmac: try hmac(of: id), expiryTimePeriodMs: afterMs)
         let response = try session.call(request)
         try Self.check(response.errorCode)
         return response.expiryTimestampMs

@@ -183,6 +183,9 @@ extension AccessRule {
             .whole([.cluster(.alter)], UnregisterBrokerRequest()) { request, _ in
                 request.brokerId = 99
             })
+        rules.append(.whole([.clusterAction], DescribeLoadRequest()))
+        rules.append(.whole([.cluster(.describe)], DescribeBalanceRequest()))
+        rules.append(.whole([.cluster(.alter)], AlterBalanceRequest()))
         rules.append(.whole([.cluster(.alter), .clusterAction], DescribeRestorePointsRequest()) { _, _ in })
         rules.append(.whole([.cluster(.alter), .clusterAction], ReadRestorePointRequest()) { _, _ in })
         rules.append(

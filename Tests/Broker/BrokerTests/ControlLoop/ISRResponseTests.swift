@@ -40,7 +40,7 @@ struct ISRResponseTests {
     @discardableResult
     private func catchUp(_ follower: BrokerID) -> PartitionProposal? {
         let report = FollowerReport(end: partition.logEnd, durable: partition.logEnd)
-        return partition.heard(
+        return partition.followerFetched(
             report, of: follower, currentEpoch: 0, lastFetchedEpoch: .unknown, at: harness.now.instant
         ).proposal
     }
@@ -48,7 +48,7 @@ struct ISRResponseTests {
     @Test func `a report from a follower with newer metadata is kept for the next request`() {
         func isKept(from follower: BrokerID, epoch: LeaderEpoch) -> Bool {
             let report = FollowerReport(end: partition.logEnd, durable: partition.logEnd)
-            return partition.heard(
+            return partition.followerFetched(
                 report, of: follower, currentEpoch: epoch, lastFetchedEpoch: .unknown, at: harness.now.instant
             ).isDueAgain
         }
@@ -162,7 +162,7 @@ struct ISRResponseTests {
             respond(to: first, state: state(11, isr: [1, 2]))
         }
         harness.control.services.roles.advance()
-        #expect(partition.place?.leader == 2)
+        #expect(partition.position()?.leader == 2)
     }
 
     @Test(arguments: [false, true])

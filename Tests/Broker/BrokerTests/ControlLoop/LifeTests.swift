@@ -276,7 +276,7 @@ import Vocabulary
                 id: TopicPartition(topic: "orders", partition: 0), topicID: topicID,
                 state: PartitionState(replicas: replicas, directories: replicas.map { _ in .zero }, isr: replicas, leader: 1),
                 config: config, directory: 0, exists: false, isHere: true, recovery: RecoveryStart(), disk: SimulatedDisk(),
-                checkpoints: nil, highWatermark: wasInPlace ? 0 : nil)
+                checkpoints: nil, highWatermark: wasInPlace ? 0 : nil, isSoleCopy: replicas.count == 1)
             let outcome = job.run(now: 0)
             return (outcome, harness.control.services.losses.flaw(of: job, outcome))
         }

@@ -63,6 +63,27 @@ struct TrafficLabelTests {
         #expect(series.label.hasSuffix("...") && id.utf8.starts(with: series.label.utf8.dropLast(3)))
     }
 
+    @Test func `a rate covers the last interval of one partition`() {
+        let (table, topology, topic) = (
+            TopicTraffic(), Topology(image: ClusterImage()), TopicID(high: 7, low: 7)
+        )
+        table.measure(in: topology, now: time(minutes: 0))
+        table.counters(of: topic, partition: 1, in: topology, now: time(minutes: 0)).addProduced(600)
+        table.counters(of: topic, partition: 2, in: topology, now: time(minutes: 0)).addReplicated(600)
+        table.measure(in: topology, now: time(minutes: 1))
+        #expect(table.rates == [topic: [TopicTraffic.Rate(partition: 1, produced: 10, fetched: 0)]])
+        table.measure(in: topology, now: time(minutes: 2))
+        #expect(table.rates.isEmpty)
+    }
+
+    @Test func `groups beyond the limit get a history once others have expired`() {
+        let history = BacklogHistory()
+        let names = (0..<BacklogHistory.groupsMax).map { "g\($0)".exact }
+        history.record(names.reduce(into: [:]) { $0[$1] = .init() }, at: time(minutes: 0))
+        for minute: Int64 in [10, 16] { history.record(["late": .init()], at: time(minutes: minute)) }
+        #expect(history.samples(of: "late", now: time(minutes: 16)).map(\.at) == [time(minutes: 16)])
+    }
+
     @Test func `topics beyond the limit count as other, and deleted ones make room`() throws {
         let harness = try BrokerHarness()
         let table = harness.broker.metrics.topicTraffic

@@ -23,7 +23,7 @@ private final class Leader {
     }
 
     func step(_ event: LeaderReplica.Event) {
-        for case .proposeISR(let members) in replica.step(event) { commit(members.map(\.broker)) }
+        if let members = replica.step(event).proposal { commit(members.map(\.broker)) }
     }
 
     /// One record in 100 ms.

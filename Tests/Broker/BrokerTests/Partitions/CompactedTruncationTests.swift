@@ -34,25 +34,25 @@ struct CompactedTruncationTests {
     @Test(arguments: [4, 9] as [Offset])
     func `a compacted follower is copied again after an unclean election`(leaderEnd: Offset) throws {
         let partition = try follower(isUnclean: true)
-        #expect(try #require(partition.place).fetchOffset > leaderEnd)
+        #expect(try #require(partition.position()).fetchOffset > leaderEnd)
         let adjusted = try partition.adjust(
-            .cut(to: leaderEnd, epoch: 0), epoch: 1, keepsCommitted: true, now: 0)
+            .truncate(to: leaderEnd, epoch: 0), epoch: 1, keepsCommitted: true, now: 0)
         #expect(adjusted?.truncation?.offsets == (leaderEnd == 4 ? 4..<5 : nil))
-        #expect(partition.logEnd == 0 && partition.place?.fetchOffset == 0)
+        #expect(partition.logEnd == 0 && partition.position()?.fetchOffset == 0)
     }
 
     /// As after each restart while the partition gets no records.
     @Test func `it keeps a log that ends where the leader's does`() throws {
         let partition = try follower(isUnclean: true)
-        _ = try partition.adjust(.cut(to: 5, epoch: 0), epoch: 1, keepsCommitted: true, now: 0)
-        #expect(partition.reader?.startOffset == 0 && partition.place?.fetchOffset == 5)
+        _ = try partition.adjust(.truncate(to: 5, epoch: 0), epoch: 1, keepsCommitted: true, now: 0)
+        #expect(partition.reader?.startOffset == 0 && partition.position()?.fetchOffset == 5)
     }
 
     @Test(arguments: [false, true])
     func `it keeps its log after a clean election, or once it has been in sync`(isUnclean: Bool) throws {
         let partition = try follower(isUnclean: isUnclean, isEligible: isUnclean)
-        #expect(partition.place?.fetchOffset == 5)
-        _ = try partition.adjust(.cut(to: 4, epoch: 0), epoch: 1, keepsCommitted: true, now: 0)
+        #expect(partition.position()?.fetchOffset == 5)
+        _ = try partition.adjust(.truncate(to: 4, epoch: 0), epoch: 1, keepsCommitted: true, now: 0)
         #expect(partition.logEnd == 4)
     }
 }

@@ -28,11 +28,11 @@ struct FollowerProgressTests {
     @Test func `a follower that still has deleted records stays out of the ISR`() {
         var leader = leader()
         #expect(
-            leader.step(.reported(by: 3, FollowerReport(end: 10, durable: 10, start: 0), at: time(0))).isEmpty
+            leader.step(.reported(by: 3, FollowerReport(end: 10, durable: 10, start: 0), at: time(0))) == []
         )
         #expect(
-            leader.step(.reported(by: 3, FollowerReport(end: 10, durable: 10, start: 2), at: time(0))).count
-                == 1)
+            leader.step(.reported(by: 3, FollowerReport(end: 10, durable: 10, start: 2), at: time(0)))
+                .proposal != nil)
     }
 
     @Test func `below the minimum ISR a deletion waits for the eligible leaders`() {

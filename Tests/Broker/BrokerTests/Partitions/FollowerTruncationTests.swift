@@ -37,7 +37,9 @@ struct FollowerTruncationTests {
         return partition
     }
 
-    @Test(arguments: [Partition.Adjustment.cut(to: 1, epoch: 0), .cut(to: 9, epoch: 0), .beginAnew(at: 0)])
+    @Test(arguments: [
+        Partition.Adjustment.truncate(to: 1, epoch: 0), .truncate(to: 9, epoch: 0), .reset(at: 0),
+    ])
     func `committed records are kept, whatever unclean election came before them`(
         adjustment: Partition.Adjustment
     ) throws {
@@ -48,13 +50,13 @@ struct FollowerTruncationTests {
         #expect(partition.logEnd == 4)
     }
 
-    @Test(arguments: [Partition.Adjustment.cut(to: 1, epoch: 0), .beginAnew(at: 0)])
+    @Test(arguments: [Partition.Adjustment.truncate(to: 1, epoch: 0), .reset(at: 0)])
     func `a log that retention has emptied goes back only after an unclean election`(
         adjustment: Partition.Adjustment
     ) throws {
         for isUnclean in [false, true] {
             let partition = try Self().follower(uncleanEpoch: isUnclean ? 4 : nil)
-            _ = try partition.adjust(.beginAt(4), epoch: 5, keepsCommitted: true, now: 0)
+            _ = try partition.adjust(.moveStart(4), epoch: 5, keepsCommitted: true, now: 0)
             let adjusted = try partition.adjust(adjustment, epoch: 5, keepsCommitted: true, now: 0)
             #expect(adjusted?.truncation?.isRefused == !isUnclean)
             #expect((partition.logEnd < 4) == isUnclean)
@@ -64,7 +66,8 @@ struct FollowerTruncationTests {
     @Test(arguments: [false, true])
     func `records above the high watermark are saved only after a restart`(isInSync: Bool) throws {
         let partition = try follower(isInSync: isInSync)
-        let truncation = try partition.adjust(.cut(to: 3, epoch: 3), epoch: 5, keepsCommitted: true, now: 0)?
+        let truncation = try partition.adjust(
+            .truncate(to: 3, epoch: 3), epoch: 5, keepsCommitted: true, now: 0)?
             .truncation
         #expect(truncation?.committedCount == 0 && (truncation?.saved == nil) == isInSync)
         #expect(truncation?.possiblyCommittedCount == 0)
@@ -75,7 +78,8 @@ struct FollowerTruncationTests {
     func `a tail from before an unverified election is an unresolved loss`(isInSync: Bool) throws {
         let partition = try follower(unverifiedEpoch: 4, isInSync: isInSync)
         let truncation = try #require(
-            try partition.adjust(.cut(to: 3, epoch: 3), epoch: 5, keepsCommitted: true, now: 0)?.truncation)
+            try partition.adjust(.truncate(to: 3, epoch: 3), epoch: 5, keepsCommitted: true, now: 0)?
+                .truncation)
         #expect(
             truncation.possiblyCommittedCount == 1 && truncation.logLine(of: partition.id).level == .error)
         #expect(disk.exists(try #require(truncation.saved).get() + "/unresolved"))
@@ -84,14 +88,16 @@ struct FollowerTruncationTests {
     @Test func `a tail from after an unverified election raises no alarm`() throws {
         let partition = try follower(unverifiedEpoch: 3)
         let truncation = try #require(
-            try partition.adjust(.cut(to: 3, epoch: 3), epoch: 5, keepsCommitted: true, now: 0)?.truncation)
+            try partition.adjust(.truncate(to: 3, epoch: 3), epoch: 5, keepsCommitted: true, now: 0)?
+                .truncation)
         #expect(truncation.possiblyCommittedCount == 0 && truncation.logLine(of: partition.id).level == .info)
         #expect(!disk.exists(try #require(truncation.saved).get() + "/unresolved"))
     }
 
     @Test func `after an unclean election the tail is saved, counted and truncated`() throws {
         let partition = try follower(uncleanEpoch: 4)
-        let truncation = try partition.adjust(.cut(to: 1, epoch: 0), epoch: 5, keepsCommitted: true, now: 0)?
+        let truncation = try partition.adjust(
+            .truncate(to: 1, epoch: 0), epoch: 5, keepsCommitted: true, now: 0)?
             .truncation
         #expect(truncation?.committedCount == 2 && truncation?.possiblyCommittedCount == 1)
         #expect(disk.exists(try #require(truncation?.saved).get()))
@@ -115,9 +121,11 @@ struct FollowerTruncationTests {
     }
 
     @Test(
-        arguments: [(4, ReplicaStream.progress), (3, nil), (5, nil), (nil, .start)]
-            as [(Offset?, ReplicaStream?)])
-    func `a streamed response counts only if it begins at the log end`(first: Offset?, next: ReplicaStream?)
+        arguments: [(4, FetchContinuation.progress), (3, nil), (5, nil), (nil, .start)]
+            as [(Offset?, FetchContinuation?)])
+    func `a streamed response counts only if it begins at the log end`(
+        first: Offset?, next: FetchContinuation?
+    )
         throws
     {
         let (partition, session) = (try follower(), LeaderSession(leader: 2))

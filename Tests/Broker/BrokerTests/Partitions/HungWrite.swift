@@ -1,6 +1,5 @@
 import Dispatch
 import Foundation
-import Synchronization
 import Testing
 
 @testable import Partitions
@@ -14,7 +13,7 @@ extension Partition {
         let resume = DispatchSemaphore(value: 0)
         let unlocked = DispatchSemaphore(value: 0)
         Thread.detachNewThread {
-            self.files.withLock { _ in
+            self.withFiles { _ in
                 locked.signal()
                 _ = resume.wait(timeout: .now() + 30)
             }
@@ -22,7 +21,7 @@ extension Partition {
         }
         locked.wait()
         defer {
-            let isStillHeld = files.withLockIfAvailable { _ in true } == nil
+            let isStillHeld = tryFiles { _ in true } == nil
             #expect(isStillHeld, "the test waited for the hung write")
             resume.signal()
             unlocked.wait()

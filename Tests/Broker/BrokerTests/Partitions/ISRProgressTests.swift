@@ -1,6 +1,7 @@
-import Partitions
 import Testing
 import Vocabulary
+
+@testable import Partitions
 
 struct ISRProgressTests {
     private var leader = LeaderReplica(endOffset: 0, durableOffset: 0, highWatermark: 0, writeCaching: true)
@@ -10,7 +11,7 @@ struct ISRProgressTests {
     init() { _ = leader.step(.committed(followers: [2, 3], isr: [])) }
 
     private mutating func proposal(after event: LeaderReplica.Event) -> [BrokerID]? {
-        for case .proposeISR(let members) in leader.step(event) { return members.map(\.broker) }
+        if let members = leader.step(event).proposal { return members.map(\.broker) }
         return nil
     }
 
@@ -44,6 +45,7 @@ struct ISRProgressTests {
         for _ in 0..<11 { _ = roundTrip() }
         _ = leader.step(.appended(endOffset: end + 1))
         #expect(leader.highWatermark == end && leader.isUnsettled)
+        #expect(leader.waits(for: 2) && !leader.waits(for: 3))
         let effects = leader.step(.looked(at: now.adding(milliseconds: 1000), lagMaxMs: 30_000))
         #expect(effects == [.advanceHighWatermark(to: end + 1)])
     }

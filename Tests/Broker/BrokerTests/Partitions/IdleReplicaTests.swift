@@ -43,14 +43,16 @@ struct IdleReplicaTests {
         _ = shrinkISR()
         _ = partition.lookForLaggards(at: now, lagMaxMs: 30_000, fenced: [3])
         let report = FollowerReport(end: 0, durable: 0)
-        let heard = partition.heard(report, of: 3, currentEpoch: 1, lastFetchedEpoch: .unknown, at: now)
+        let heard = partition.followerFetched(
+            report, of: 3, currentEpoch: 1, lastFetchedEpoch: .unknown, at: now)
         #expect(heard.proposal?.isr.map(\.broker) == [1, 2, 3])
     }
 
     @Test func `a fenced follower's report is repeated, even while it is still in the ISR`() {
         let report = FollowerReport(end: 0, durable: 0, isBrokerActive: false)
         #expect(
-            partition.heard(report, of: 3, currentEpoch: 1, lastFetchedEpoch: .unknown, at: now).isDueAgain)
+            partition.followerFetched(report, of: 3, currentEpoch: 1, lastFetchedEpoch: .unknown, at: now)
+                .isDueAgain)
     }
 
     @Test mutating func `an outdated list of fenced brokers does not keep a follower out later`() {

@@ -4,13 +4,14 @@ import ZooKeeper
 
 @testable import Assembly
 @testable import BrokerRuntime
+@testable import MetadataLog
 @testable import Znodes
 
 /// Small requests can ask for much, and who asks need not read what comes.
 struct AnswerSizeTests {
     private let harness: BrokerHarness
     private let client: ZnodeClient
-    private let limit = ZooKeeperSettings().answerBytesMax
+    private let limit = CoordinationSettings().answerBytesMax
 
     init() throws {
         harness = try BrokerHarness()

@@ -1,3 +1,4 @@
+import Configuration
 import Coordination
 import Testing
 import Vocabulary
@@ -22,7 +23,7 @@ struct ReconfigTests {
     private func harness() throws -> BrokerHarness {
         try BrokerHarness {
             $0.properties["zookeeper.reconfigEnabled"] = "true"
-            $0.zookeeper.superDigest = "super:lK75jTNcA+U9vtVEw5vB51mj/w4="
+            $0.properties[ZnodeProperties.superDigest.name] = "super:lK75jTNcA+U9vtVEw5vB51mj/w4="
         }
     }
 

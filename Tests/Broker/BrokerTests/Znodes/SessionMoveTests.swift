@@ -8,6 +8,7 @@ import ZooKeeper
 @testable import Assembly
 @testable import BrokerRuntime
 @testable import Quorum
+@testable import Znodes
 
 /// A session is at one broker at a time, and its client's connection is where the session is.
 @Suite struct SessionMoveTests {
@@ -37,7 +38,7 @@ import ZooKeeper
         settles: Bool = true
     ) throws -> BrokerConnection {
         let connection = harness.quorum.open(
-            listener: ZooKeeperSettings.listenerName, peer: "10.0.0.9", now: harness.now)
+            listener: ZnodeProperties.listenerName, peer: "10.0.0.9", now: harness.now)
         var request = ConnectRequest()
         request.timeoutMs = timeoutMs
         request.sessionID = sessionID

@@ -5,6 +5,7 @@ import ZooKeeper
 
 @testable import Assembly
 @testable import BrokerRuntime
+@testable import Znodes
 
 /// A client's requests take effect in the order in which they came, however many are under way.
 @Suite struct ZooKeeperOrderTests {
@@ -79,7 +80,7 @@ final class ZnodeClient {
 
     init(_ harness: BrokerHarness) throws {
         self.harness = harness
-        connection = harness.quorum.open(listener: ZooKeeperSettings.listenerName, peer: "10.0.0.9", now: harness.now)
+        connection = harness.quorum.open(listener: ZnodeProperties.listenerName, peer: "10.0.0.9", now: harness.now)
         var connect = ConnectRequest()
         connect.timeoutMs = 10_000
         deliver(connect.frame)

@@ -115,6 +115,12 @@ final class AssignedPartitionsTests {
             [start(committed: nil), processed].allSatisfy { $0 == ReadPosition(offset: 11, leaderEpoch: 4) })
     }
 
+    @Test(arguments: [(Int64(10), Int32(4)), (11, 4), (12, -1)])
+    func `only a seek forward loses the leader epoch`(offset: Int64, epoch: Int32) {
+        partitions.seek(place, to: .offset(Offset(offset)))
+        #expect(start(committed: nil) == ReadPosition(offset: offset, leaderEpoch: epoch))
+    }
+
     @Test func `an unconfirmed record can be returned again`() {
         #expect(partitions.unconfirmed?.offset == 10)
         partitions.returnUnconfirmed()
@@ -124,6 +130,13 @@ final class AssignedPartitionsTests {
     @Test func `an unconfirmed seek is not committed automatically`() {
         partitions.seek(place, to: .offset(1000))
         #expect(processed == nil)
+    }
+
+    @Test func `a seek back to a returned record is committed without a fetch`() {
+        partitions.confirm()
+        partitions.didCommit(partitions.checkpoints(includesUnprocessed: false))
+        partitions.seek(place, to: .offset(10))
+        #expect(processed?.offset == 10)
     }
 
     @Test func `a rebalance before the first commit does not move latest on`() {
@@ -208,6 +221,132 @@ final class AssignedPartitionsTests {
         partitions.seek(place, to: .offset(3))
         partitions.rewind([], includesUncommitted: true)
         #expect(start(committed: 10)?.offset == 3)
+    }
+
+    @Test(arguments: ["lost", "regained", "read again", "lost again"], [Int64(10), 13])
+    func `an abort undoes a seek that followed the loss of the partition`(state: String, committed: Int64)
+        throws
+    {
+        partitions.assign([])
+        partitions.dropRevoked()
+        if state != "lost" {
+            partitions.assign([place])
+            _ = start(committed: committed)
+        }
+        partitions.seek(place, to: .offset(11))
+        if state == "read again" {
+            _ = partitions.takeChanges()
+            fetch([11..<13])
+            #expect(try read() == [11])
+        }
+        if state == "lost again" { partitions.assign([]) }
+        partitions.dropRevoked()
+        partitions.rewind([], includesUncommitted: true)
+        partitions.assign([place])
+        #expect(start(committed: committed)?.offset == committed)
+    }
+
+    @Test func `an abort keeps a seek that followed a reported loss`() {
+        loseAndRegain()
+        #expect(partitions.takeLoss())
+        partitions.seek(place, to: .offset(50))
+        partitions.rewind([], includesUncommitted: true)
+        #expect(start(committed: 10)?.offset == 50)
+    }
+
+    @Test(arguments: [false, true])
+    func `a throw undoes a seek that followed the loss of the partition`(isRegained: Bool) {
+        partitions.assign([])
+        partitions.dropRevoked()
+        if isRegained { partitions.assign([place]) }
+        partitions.seek(place, to: .offset(12))
+        partitions.returnUnconfirmed()
+        partitions.assign([place])
+        #expect(start(committed: 10)?.offset == 10)
+    }
+
+    @Test func `a seek passes no records that a revocation discards after their loss`() throws {
+        try regainDuringRevocation()
+        partitions.confirm()
+        loseAndRegain()
+        partitions.seek(place, to: .offset(1))
+        partitions.finishRebalance()
+        #expect(start(committed: 0)?.offset == 0)
+    }
+
+    @Test func `a seek survives the consumer's own unconfirmed commit`() {
+        partitions.willCommit(partitions.prepareCommit())
+        partitions.seek(place, to: .offset(3))
+        loseAndRegain()
+        #expect(start(committed: 11)?.offset == 3)
+    }
+
+    @Test(arguments: [false, true])
+    func `a seek before the first lookup survives a revocation`(isDropped: Bool) {
+        restart { _ in }
+        partitions.seek(place, to: .offset(3))
+        if isDropped { loseAndRegain() } else { partitions.assign([]) }
+        _ = start(committed: 10)
+        let checkpoints = partitions.prepareCommit()
+        #expect(
+            checkpoints[place]?.position.offset == 3 && partitions.omittedSeeks(from: checkpoints).isEmpty)
+    }
+
+    private func unassignHeldRecord(commitsAutomatically: Bool) throws {
+        restart { [group = settings.group] in
+            $0 = ConsumerSettings(topics: [])
+            $0.group = group
+            $0.group?.commitsAutomatically = commitsAutomatically
+        }
+        _ = start(committed: 10)
+        fetch([10..<13])
+        #expect(try read() == [10])
+        partitions.assign([])
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func `a partition that the application assigns again repeats its held record`(
+        isAutomatic: Bool, seeks: Bool
+    ) throws {
+        try unassignHeldRecord(commitsAutomatically: isAutomatic)
+        if seeks { partitions.seek(place, to: .offset(50)) }
+        partitions.assign([place])
+        #expect(start(committed: 10)?.offset == (seeks ? 50 : 10))
+    }
+
+    @Test func `the offset of a removed partition is not renewed`() throws {
+        try unassignHeldRecord(commitsAutomatically: true)
+        partitions.requireRenewal()
+        #expect(processed == nil)
+    }
+
+    @Test func `a commit includes a removed partition only until the next read`() throws {
+        try unassignHeldRecord(commitsAutomatically: false)
+        #expect(partitions.prepareCommit()[place]?.position.offset == 11)
+        partitions.confirm()
+        #expect(partitions.prepareCommit().isEmpty && partitions.takeLoss())
+    }
+
+    @Test(arguments: [false, true])
+    func `a commit includes a revoked partition only until its handler returns`(shutsDown: Bool) throws {
+        try regainDuringRevocation()
+        if shutsDown { partitions.announceShutdown() } else { partitions.assign([]) }
+        partitions.confirm()
+        #expect(partitions.prepareCommit()[place]?.position.offset == 2)
+        partitions.finishRebalance()
+        #expect(partitions.prepareCommit().isEmpty && partitions.takeLoss())
+    }
+
+    @Test(arguments: [false, true])
+    func `a revoked partition is fetched only until its seek has an offset`(isDropped: Bool) {
+        partitions.assign([])
+        partitions.seek(place, to: .beginning)
+        #expect(partitions.unresolvedSeek(expecting: []) == place)
+        #expect(partitions.takeChanges().first?.progress?.start == .beginning)
+        if isDropped { partitions.dropRevoked() }
+        fetch([3..<5])
+        #expect(partitions.prepareCommit()[place]?.position.offset == (isDropped ? nil : 3))
+        #expect(!partitions.isReadable && partitions.takeChanges().map { $0.progress == nil } == [true])
     }
 
     private func regainDuringRevocation() throws {
@@ -365,5 +504,60 @@ final class AssignedPartitionsTests {
         #expect(try read() == [] && partitions.nextRebalance()?.kind == .revoked && partitions.holdsRevoked)
         partitions.finishRebalance()
         #expect(!partitions.holdsRevoked && partitions.nextRebalance() == nil)
+    }
+
+    @Test func `a regained partition commits nothing before its lookup`() throws {
+        #expect(try read() == [11])
+        #expect(processed?.offset == 11)
+        loseAndRegain()
+        #expect(processed == nil)
+        _ = start(committed: 10)
+        #expect(processed?.offset == 11)
+    }
+
+    @Test(arguments: [(Int64(1), Int64(1)), (9, 5)], [false, true])
+    func `an abort keeps an assignment's seek back, despite an earlier loss`(
+        seek: (target: Int64, expected: Int64), isLookedUp: Bool
+    ) throws {
+        try regainDuringRevocation()
+        partitions.confirm()
+        partitions.finishRebalance()
+        if isLookedUp { _ = start(committed: 5) }
+        #expect(partitions.nextRebalance()?.kind == .assigned)
+        partitions.seek(place, to: .offset(Offset(seek.target)))
+        partitions.finishRebalance()
+        _ = start(committed: 5)
+        partitions.rewind([], includesUncommitted: true)
+        #expect(start(committed: 5)?.offset == seek.expected)
+    }
+
+    @Test func `a commit omits a seek after the partition has moved, until it returns`() {
+        partitions.assign([])
+        partitions.dropRevoked()
+        for sought in [place, TopicPartition(topic: "t", partition: 1)] {
+            partitions.seek(sought, to: .offset(3))
+        }
+        #expect(partitions.omittedSeeks(from: partitions.prepareCommit()) == [place])
+        partitions.assign([place])
+        #expect(start(committed: 10)?.offset == 3)
+        #expect(partitions.omittedSeeks(from: partitions.prepareCommit()).isEmpty)
+    }
+
+    @Test func `each event reports a repeated seek in a moved partition once`() {
+        func isReported() -> Bool {
+            partitions.seek(place, to: .offset(3))
+            return partitions.takeError(forSeeks: partitions.omittedSeeks(from: [:])) != nil
+        }
+        restart { $0.reportsRebalances = true }
+        _ = partitions.nextRebalance()
+        partitions.assign([])
+        partitions.dropRevoked()
+        for kind: Rebalance.Kind in [.assigned, .lost] {
+            for isFirst in [true, false] {
+                #expect(partitions.nextRebalance()?.kind == kind && isReported() == isFirst)
+            }
+            partitions.finishRebalance()
+        }
+        #expect([isReported(), isReported()] == [true, true])
     }
 }

@@ -37,6 +37,33 @@ struct ForeignSchemaTests {
         for _ in 0..<2 { #expect(registry.register("s", #""int""#) == 1) }
     }
 
+    @Test func aLookupNeedsNeitherTheMetadataNorTheOrderOfProperties() {
+        let (text, reordered) = (#"{"type":"int","b":1,"a":2}"#, #"{"type":"int","a":2,"b":1}"#)
+        registry.register("s", text, json(#"{"metadata":{"properties":{"owner":"shop"}}}"#))
+        let ids = [text, reordered, #"{"type":"int","a":2}"#].map {
+            registry("POST /subjects/s", ["schema": .string($0)])["id"]?.integer
+        }
+        #expect(ids == [1, 1, nil])
+    }
+
+    @Test func aLookupMayNameTheVersionInItsMetadata() {
+        registry.register("s", #""int""#)
+        let codes = [1, 2].map {
+            registry.code(
+                "POST /subjects/s",
+                json(#"{"schema":"\"int\"","metadata":{"properties":{"confluent:version":\#($0)}}}"#))
+        }
+        #expect(codes == [nil, 40403])
+    }
+
+    @Test func anImportIsNotNormalized() {
+        let text = #"{"type":"int","b":1,"a":2}"#
+        registry("PUT /config", ["normalize": .bool(true)])
+        registry("PUT /mode", ["mode": .string("IMPORT")])
+        #expect(registry.register("s", text, ["id": .int(5)]) == 5)
+        #expect(registry("GET /schemas/ids/5")["schema"] == .string(text))
+    }
+
     @Test func scalarsAreConvertedToTheTypesOfTheirMembers() {
         registry.register("a", record("A"))
         let members = json(

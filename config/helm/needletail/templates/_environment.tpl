@@ -19,17 +19,14 @@
   value: {{ .Release.Name }}-brokers.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
 - name: BROKER_HOST
   value: {{ .Release.Name }}-$(KAFKA_NODE_ID).$(DOMAIN)
+- name: NEEDLETAIL_BOOTSTRAP
+  value: $(BROKER_HOST):9092
 
 {{- if .Values.zones.enabled }}
 - name: ZONE
   valueFrom:
     fieldRef:
       fieldPath: metadata.labels['topology.kubernetes.io/zone']
-{{- end }}
-
-{{- range $ordinal, $address := .Values.external.addresses }}
-- name: EXTERNAL_ADDRESS_{{ $ordinal }}
-  value: {{ quote $address }}
 {{- end }}
 
 {{- with $secret := .Values.sasl.secret }}

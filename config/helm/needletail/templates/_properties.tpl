@@ -1,4 +1,4 @@
-{{/* The chart's broker properties, as a YAML map. The kubelet expands $(NAME), and the broker ${env:NAME}. */}}
+{{/* The chart's broker properties, as a YAML map. The kubelet expands $(NAME), and the broker ${dir:PATH:FILE}. */}}
 {{- define "needletail.properties" }}
 {{- $voters := list }}
 {{- range until (int .Values.voters) }}
@@ -12,7 +12,7 @@ controller.listener.names: CONTROLLER
 # The internal listener keeps its name under every protocol, so that a running cluster can be secured.
 listeners: PLAINTEXT://:9092,CONTROLLER://:9093{{ if .external.addresses }},EXTERNAL://:9094{{ end }}
 advertised.listeners: PLAINTEXT://$(BROKER_HOST):9092,CONTROLLER://$(BROKER_HOST):9093
-  {{- if .external.addresses }},EXTERNAL://${env:EXTERNAL_ADDRESS_$(KAFKA_NODE_ID)}{{ end }}
+  {{- if .external.addresses }},EXTERNAL://${dir:/etc/needletail/external:$(KAFKA_NODE_ID)}{{ end }}
 http.listener: ":8080"
 log.dirs: /var/lib/kafka/data/log
 default.replication.factor: {{ min 3 .replicas }}
@@ -26,7 +26,7 @@ listener.security.protocol.map: PLAINTEXT:{{ $protocol }},CONTROLLER:{{ $protoco
 {{- end }}
 
 {{- if .external.addresses }}
-config.providers: env
+config.providers: env,dir
 {{- end }}
 
 {{- if .tls.secret }}

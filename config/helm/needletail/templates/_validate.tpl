@@ -1,6 +1,15 @@
 {{/* Combinations of values that values.schema.json cannot explain well. */}}
 {{- define "needletail.validate" }}
 {{- with .Values }}
+{{- if eq (toString .enabled) "false" }}
+  {{- fail "enabled=false works only as the condition of a parent chart's dependency; set that, or uninstall the release" }}
+{{- end }}
+{{- if hasKey (default dict .podLabels) "app.kubernetes.io/name" }}
+  {{- fail "podLabels cannot replace app.kubernetes.io/name, which selects the pods" }}
+{{- end }}
+{{- if kindIs "bool" (get .config "balancer.mode") }}
+  {{- fail "YAML reads a bare off as false; write balancer.mode: \"off\"" }}
+{{- end }}
 {{- if lt (int .replicas) (int .voters) }}
   {{- fail "replicas is less than voters; raise replicas, or lower voters if the cluster is new" }}
 {{- end }}

@@ -17,6 +17,12 @@ spec:
         - podSelector:
             matchLabels:
               {{ include "needletail.selector" . }}
+    - ports:
+        - port: 9092
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: {{ .Release.Name }}-can-stop
     {{- range $port, $from := $peers }}
     {{- /* A rule with an empty `from` would admit everyone. */}}
     {{- if $from }}

@@ -19,6 +19,8 @@ kind: Service
 metadata:
   name: {{ .Release.Name }}
 spec:
+  # Full disks or a lost quorum make all pods unready, while they still serve reads.
+  publishNotReadyAddresses: true
   selector:
     {{ include "needletail.selector" . }}
   ports:

@@ -5,6 +5,16 @@
   {{- $_ := set $annotations "prometheus.io/port" "8080" }}
   {{- $_ := set $annotations "prometheus.io/scheme" (empty .Values.tls.secret | ternary "http" "https") }}
 {{- end }}
+{{- $stopCheckSeconds := include "needletail.stopCheckSeconds" . | int }}
+{{- $volumes := list }}
+{{- with .Values.tls.secret }}
+  {{- $volumes = append $volumes (dict "name" "tls" "secret" (dict "secretName" .)) }}
+{{- end }}
+{{- with .Values.external.addresses }}
+  {{- $volumes = append $volumes (dict "name" "external" "configMap" (dict "name" (print $.Release.Name "-external"))) }}
+  {{- /* Changed addresses need a restart. Scaling never changes those of the voters. */}}
+  {{- $_ := set $annotations "checksum/external-addresses" (slice . 0 (int $.Values.voters) | join "," | sha256sum) }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -14,6 +24,10 @@ spec:
   replicas: {{ .Values.replicas }}
   # The first voter cannot become ready alone. Updates still restart one pod at a time.
   podManagementPolicy: Parallel
+  {{- with .Values.updateStrategy }}
+  updateStrategy:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
   selector:
     matchLabels:
       {{ include "needletail.selector" . }}
@@ -21,23 +35,20 @@ spec:
     metadata:
       labels:
         {{ include "needletail.selector" . }}
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       {{- with $annotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      # A controlled shutdown takes at most 25 s.
-      terminationGracePeriodSeconds: 40
-      securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- range $field, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" }}
-      {{- if $value }}
-      {{ $field }}:
-        {{- toYaml $value | nindent 8 }}
+      {{- include "needletail.podSettings" . | nindent 6 }}
+      {{- if or (.Values.serviceAccount).create (.Values.serviceAccount).name }}
+      serviceAccountName: {{ .Values.serviceAccount.name | default .Release.Name | quote }}
       {{- end }}
-      {{- end }}
+      # After the preStop hook, a controlled shutdown takes at most 25 s.
+      terminationGracePeriodSeconds: {{ add $stopCheckSeconds 60 }}
       {{- if .Values.zones.enabled }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
@@ -48,6 +59,9 @@ spec:
               {{ include "needletail.selector" . }}
       {{- end }}
       affinity:
+        {{- with .Values.affinity }}
+        {{- toYaml . | nindent 8 }}
+        {{- else }}
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
@@ -56,10 +70,10 @@ spec:
                 labelSelector:
                   matchLabels:
                     {{ include "needletail.selector" . }}
+        {{- end }}
       containers:
         - name: broker
-          image: {{ .Values.image }}
-          imagePullPolicy: {{ .Values.imagePullPolicy }}
+          {{- include "needletail.containerSettings" . | nindent 10 }}
           args: [start, --env]
           env:
             {{- include "needletail.environment" . | nindent 12 }}
@@ -87,19 +101,29 @@ spec:
             timeoutSeconds: 3
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
+          {{- if $stopCheckSeconds }}
+          # Delays the stop while it would cause an outage. The pod stops even if the check fails.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - needletail
+                  - cluster
+                  - can-stop
+                  - --env
+                  {{- include "needletail.stopCheckOptions" . | nindent 18 }}
+          {{- end }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
-      {{- with .Values.tls.secret }}
-            - {name: tls, mountPath: /etc/needletail/tls, readOnly: true}
+            {{- range $volumes }}
+            - {name: {{ .name }}, mountPath: /etc/needletail/{{ .name }}, readOnly: true}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      {{- with concat $volumes (default list .Values.extraVolumes) }}
       volumes:
-        - name: tls
-          secret:
-            secretName: {{ quote . }}
+        {{- toYaml . | nindent 8 }}
       {{- end }}
   volumeClaimTemplates:
     - metadata:

@@ -21,9 +21,7 @@ struct ConsumerGroupDescribeHandler: APIHandler {
     }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = ConsumerGroupDescribeResponse()
-        response.groups = request.groupIds.uniqued { $0 }.map { Described(of: $0, error) }
-        return response
+        .init(groups: request.groupIds.uniqued { $0 }.map { Described(of: $0, error) })
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
@@ -34,14 +32,11 @@ struct ConsumerGroupDescribeHandler: APIHandler {
         ) { machine, group in
             var described = machine.describeConsumers(group)
             described.rebalances = (request.includeRebalances ? machine.rebalances(of: group) : []).map {
-                var entry = ConsumerGroupDescribeResponse.Rebalance()
-                (entry.epoch, entry.time, entry.cause) = ($0.epoch, $0.at.milliseconds, $0.cause)
-                return entry
+                .init(epoch: $0.epoch, time: $0.at.milliseconds, cause: $0.cause)
             }
             return described
         }
-        var response = ConsumerGroupDescribeResponse()
-        response.groups = found.groups
+        let response = ConsumerGroupDescribeResponse(groups: found.groups)
         groups.runtime.respond(reply, response, after: found.dependencies)
     }
 }

@@ -17,13 +17,8 @@ struct ConsumerGroupHeartbeatHandler: APIHandler {
             + (request.subscribedTopicNames ?? []).map { Access(.describe, topic: $0) }
     }
 
-    static func route(_ request: Request, with router: Router) -> Route<Request> {
-        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
-    }
-
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = ConsumerGroupHeartbeatResponse()
-        response.errorCode = error.rawValue
+        var response = ConsumerGroupHeartbeatResponse(errorCode: error.rawValue)
         if error == .invalidGroupId {
             (response.errorCode, response.errorMessage) = (
                 ErrorCode.invalidRequest.rawValue, "GroupId can't be empty."

@@ -34,15 +34,13 @@ final class DeleteGroupsHandler: APIHandler {
     }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = DeleteGroupsResponse()
-        response.results = request.groupsNames.uniqued { $0 }.map { result(of: $0, error) }
-        return response
+        Response(results: request.groupsNames.uniqued { $0 }.map { result(of: $0, error) })
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
         var dependencies: [ShardState] = []
         var shareGroups: Set<ExactText> = []
-        var response = DeleteGroupsResponse()
+        var response = Response()
         response.results = request.groupsNames.uniqued { $0 }.map { group in
             switch groups.runtime.shard(for: group, writes: true) {
             case .failure(let error): return Self.result(of: group, error)
@@ -68,12 +66,8 @@ final class DeleteGroupsHandler: APIHandler {
         }
     }
 
-    private static func result(of group: String, _ error: ErrorCode)
-        -> DeleteGroupsResponse.DeletableGroupResult
-    {
-        var result = DeleteGroupsResponse.DeletableGroupResult()
-        (result.groupId, result.errorCode) = (group, error.rawValue)
-        return result
+    private static func result(of group: String, _ error: ErrorCode) -> Response.DeletableGroupResult {
+        .init(groupId: group, errorCode: error.rawValue)
     }
 }
 

@@ -21,9 +21,7 @@ struct DescribeGroupsHandler: APIHandler {
     }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = DescribeGroupsResponse()
-        response.groups = request.groups.uniqued { $0 }.map { Described(of: $0, error) }
-        return response
+        DescribeGroupsResponse(groups: request.groups.uniqued { $0 }.map { Described(of: $0, error) })
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
@@ -43,11 +41,7 @@ struct DescribeGroupsHandler: APIHandler {
                 }
                 if request.includeRebalances {
                     described.rebalances = shard.machine.rebalances(of: group).map { rebalance in
-                        var entry = DescribeGroupsResponse.Rebalance()
-                        (entry.epoch, entry.time, entry.cause) = (
-                            rebalance.epoch, rebalance.at.milliseconds, rebalance.cause
-                        )
-                        return entry
+                        .init(epoch: rebalance.epoch, time: rebalance.at.milliseconds, cause: rebalance.cause)
                     }
                 }
                 return budget.charge(described, version: reply.version)

@@ -13,10 +13,6 @@ struct HeartbeatHandler: APIHandler {
         [Access(.read, group: request.groupId)]
     }
 
-    static func route(_ request: HeartbeatRequest, with router: Router) -> Route<HeartbeatRequest> {
-        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
-    }
-
     func handle(_ request: HeartbeatRequest, _ reply: Reply<HeartbeatResponse>) {
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         groups.runtime.withShard(for: request.groupId, writes: false, request, reply) {

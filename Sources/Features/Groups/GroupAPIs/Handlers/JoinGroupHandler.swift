@@ -21,10 +21,7 @@ struct JoinGroupHandler: APIHandler {
     static func errorResponse(to request: JoinGroupRequest, _ error: ErrorCode, version: Int16)
         -> JoinGroupResponse
     {
-        var response = JoinGroupResponse()
-        (response.errorCode, response.memberId) = (error.rawValue, request.memberId)
-        response.protocolName = version >= 7 ? nil : ""
-        return response
+        .init(errorCode: error.rawValue, protocolName: version >= 7 ? nil : "", memberId: request.memberId)
     }
 
     func handle(_ request: JoinGroupRequest, _ reply: Reply<JoinGroupResponse>) {

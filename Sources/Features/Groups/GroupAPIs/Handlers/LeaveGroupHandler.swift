@@ -12,10 +12,6 @@ struct LeaveGroupHandler: APIHandler {
         [Access(.read, group: request.groupId)]
     }
 
-    static func route(_ request: LeaveGroupRequest, with router: Router) -> Route<LeaveGroupRequest> {
-        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
-    }
-
     func handle(_ request: LeaveGroupRequest, _ reply: Reply<LeaveGroupResponse>) {
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         groups.update(request.groupId, request, reply) { $0.leave(request, version: reply.version) }

@@ -29,18 +29,14 @@ struct OffsetCommitHandler: APIHandler {
     }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = OffsetCommitResponse()
-        response.topics = request.topics.map { asked in
-            var topic = OffsetCommitResponse.OffsetCommitResponseTopic()
-            (topic.name, topic.topicId) = (asked.name, asked.topicId)
-            topic.partitions = asked.partitions.map { partition in
-                var result = OffsetCommitResponse.OffsetCommitResponsePartition()
-                (result.partitionIndex, result.errorCode) = (partition.partitionIndex, error.rawValue)
-                return result
-            }
-            return topic
-        }
-        return response
+        OffsetCommitResponse(
+            topics: request.topics.map { asked in
+                .init(
+                    name: asked.name, topicId: asked.topicId,
+                    partitions: asked.partitions.map { partition in
+                        .init(partitionIndex: partition.partitionIndex, errorCode: error.rawValue)
+                    })
+            })
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {

@@ -15,10 +15,6 @@ struct OffsetDeleteHandler: APIHandler {
         [Access(.delete, group: request.groupId)]
     }
 
-    static func route(_ request: Request, with router: Router) -> Route<Request> {
-        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
-    }
-
     func handle(_ request: Request, _ reply: Reply<Response>) {
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         let permissions = groups.permissions(for: reply.context)
@@ -26,12 +22,9 @@ struct OffsetDeleteHandler: APIHandler {
         var denied: [OffsetDeleteResponse.OffsetDeleteResponseTopic] = []
         allowed.topics = request.topics.filter { asked in
             guard let error = permissions.denial(of: Access(.read, topic: asked.name)) else { return true }
-            var topic = OffsetDeleteResponse.OffsetDeleteResponseTopic()
-            topic.name = asked.name
+            var topic = OffsetDeleteResponse.OffsetDeleteResponseTopic(name: asked.name)
             topic.partitions = asked.partitions.map { partition in
-                var result = OffsetDeleteResponse.OffsetDeleteResponsePartition()
-                (result.partitionIndex, result.errorCode) = (partition.partitionIndex, error.rawValue)
-                return result
+                .init(partitionIndex: partition.partitionIndex, errorCode: error.rawValue)
             }
             denied.append(topic)
             return false

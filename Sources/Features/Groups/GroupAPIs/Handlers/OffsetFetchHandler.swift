@@ -7,16 +7,18 @@ import Vocabulary
 
 /// OffsetFetch (9). From version 8, a request can name several groups (KIP-709).
 final class OffsetFetchHandler: APIHandler {
+    typealias Request = OffsetFetchRequest
+
     private let groups: GroupCoordinator
 
     init(groups: GroupCoordinator) { self.groups = groups }
 
     /// From version 8, `route` checks each group. `handle` checks the topics.
-    static func accesses(of request: OffsetFetchRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         version >= 8 ? [] : [Access(.describe, group: request.groupId)]
     }
 
-    static func route(_ request: OffsetFetchRequest, with router: Router) -> Route<OffsetFetchRequest> {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         guard router.version >= 8 else {
             return Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
         }
@@ -26,24 +28,17 @@ final class OffsetFetchHandler: APIHandler {
         }
     }
 
-    static func errorResponse(to request: OffsetFetchRequest, _ error: ErrorCode, version: Int16)
-        -> OffsetFetchResponse
-    {
-        var response = OffsetFetchResponse()
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
+        var response = Response()
         if version >= 8 {
             response.groups = request.withUniqueGroups.groups.map { failure(of: $0.groupId, error) }
         } else if version >= 2 {
             response.errorCode = error.rawValue
         } else {
             response.topics = (request.topics ?? []).map { asked in
-                var topic = OffsetFetchResponse.OffsetFetchResponseTopic()
-                topic.name = asked.name
+                var topic = Response.OffsetFetchResponseTopic(name: asked.name)
                 topic.partitions = asked.partitionIndexes.map { index in
-                    var result = OffsetFetchResponse.OffsetFetchResponsePartition()
-                    (result.partitionIndex, result.committedOffset, result.errorCode) = (
-                        index, -1, error.rawValue
-                    )
-                    return result
+                    .init(partitionIndex: index, committedOffset: -1, errorCode: error.rawValue)
                 }
                 return topic
             }
@@ -51,7 +46,7 @@ final class OffsetFetchHandler: APIHandler {
         return response
     }
 
-    func handle(_ request: OffsetFetchRequest, _ reply: Reply<OffsetFetchResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let runtime = groups.runtime
         let asked = Self.groups(in: request, version: reply.version)
         let shards = asked.map { runtime.shard(for: $0.groupId, writes: false) }
@@ -65,7 +60,7 @@ final class OffsetFetchHandler: APIHandler {
         }
         let permissions = groups.permissions(for: reply.context)
         var dependencies: [ShardState] = []
-        var response = OffsetFetchResponse()
+        var response = Response()
         response.groups = zip(asked, shards).map { group, shard in
             switch shard {
             case .failure(let error): return Self.failure(of: group.groupId, error)
@@ -88,7 +83,7 @@ final class OffsetFetchHandler: APIHandler {
 
     /// A topic that the sender may not describe is left out of a listing, and gets an error if it was named.
     private static func withhold(
-        from group: inout OffsetFetchResponse.OffsetFetchResponseGroup, isListing: Bool,
+        from group: inout Response.OffsetFetchResponseGroup, isListing: Bool,
         _ permissions: Permissions
     ) {
         if permissions.isUnrestricted { return }
@@ -99,52 +94,36 @@ final class OffsetFetchHandler: APIHandler {
             guard let error = permissions.denial(of: Access(.describe, topic: topic.name, id: topic.topicId))
             else { continue }
             group.topics[index].partitions = topic.partitions.map { partition in
-                var result = OffsetFetchResponse.OffsetFetchResponsePartitions()
-                (result.partitionIndex, result.committedOffset) = (partition.partitionIndex, -1)
-                result.errorCode = error.rawValue
-                return result
+                Response.OffsetFetchResponsePartitions(
+                    partitionIndex: partition.partitionIndex, committedOffset: -1, errorCode: error.rawValue)
             }
         }
     }
 
     /// The request's groups, in the form of version 8.
-    private static func groups(in request: OffsetFetchRequest, version: Int16) -> [OffsetFetchRequest
-        .OffsetFetchRequestGroup]
-    {
+    private static func groups(in request: Request, version: Int16) -> [Request.OffsetFetchRequestGroup] {
         if version >= 8 { return request.withUniqueGroups.groups }
-        var group = OffsetFetchRequest.OffsetFetchRequestGroup()
-        group.groupId = request.groupId
-        group.topics = request.topics?.map { asked in
-            var topic = OffsetFetchRequest.OffsetFetchRequestTopics()
-            (topic.name, topic.partitionIndexes) = (asked.name, asked.partitionIndexes)
-            return topic
-        }
+        let group = Request.OffsetFetchRequestGroup(
+            groupId: request.groupId,
+            topics: request.topics?.map { .init(name: $0.name, partitionIndexes: $0.partitionIndexes) })
         return [group]
     }
 
-    private static func singleGroupForm(_ found: OffsetFetchResponse.OffsetFetchResponseTopics)
-        -> OffsetFetchResponse.OffsetFetchResponseTopic
+    private static func singleGroupForm(_ found: Response.OffsetFetchResponseTopics)
+        -> Response.OffsetFetchResponseTopic
     {
-        var topic = OffsetFetchResponse.OffsetFetchResponseTopic()
-        topic.name = found.name
+        var topic = Response.OffsetFetchResponseTopic(name: found.name)
         topic.partitions = found.partitions.map { found in
-            var result = OffsetFetchResponse.OffsetFetchResponsePartition()
-            (result.partitionIndex, result.errorCode) = (found.partitionIndex, found.errorCode)
-            (result.committedOffset, result.committedLeaderEpoch) = (
-                found.committedOffset, found.committedLeaderEpoch
-            )
-            result.metadata = found.metadata
-            return result
+            .init(
+                partitionIndex: found.partitionIndex, committedOffset: found.committedOffset,
+                committedLeaderEpoch: found.committedLeaderEpoch, metadata: found.metadata,
+                errorCode: found.errorCode)
         }
         return topic
     }
 
-    private static func failure(of group: String, _ error: ErrorCode)
-        -> OffsetFetchResponse.OffsetFetchResponseGroup
-    {
-        var result = OffsetFetchResponse.OffsetFetchResponseGroup()
-        (result.groupId, result.errorCode) = (group, error.rawValue)
-        return result
+    private static func failure(of group: String, _ error: ErrorCode) -> Response.OffsetFetchResponseGroup {
+        .init(groupId: group, errorCode: error.rawValue)
     }
 }
 

@@ -39,18 +39,14 @@ final class TxnOffsetCommitHandler: APIHandler {
     }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = TxnOffsetCommitResponse()
-        response.topics = request.topics.map { asked in
-            var topic = TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic()
-            (topic.name, topic.topicId) = (asked.name, asked.topicId)
-            topic.partitions = asked.partitions.map { partition in
-                var result = TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition()
-                (result.partitionIndex, result.errorCode) = (partition.partitionIndex, error.rawValue)
-                return result
-            }
-            return topic
-        }
-        return response
+        TxnOffsetCommitResponse(
+            topics: request.topics.map { asked in
+                .init(
+                    name: asked.name, topicId: asked.topicId,
+                    partitions: asked.partitions.map { partition in
+                        .init(partitionIndex: partition.partitionIndex, errorCode: error.rawValue)
+                    })
+            })
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
@@ -74,8 +70,8 @@ final class TxnOffsetCommitHandler: APIHandler {
         _ reply: Reply<TxnOffsetCommitResponse>, _ shard: GroupCoordinator.Shard
     ) {
         groups[producersOf: shard].beginVerification(of: producer)
-        var offsets = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic()
-        (offsets.name, offsets.partitions) = (shard.partition.id.topic, [shard.index])
+        let offsets = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic(
+            name: shard.partition.id.topic, partitions: [shard.index])
         var transaction = TransactionVerifier.Transaction()
         (transaction.transactionalId, transaction.topics) = (request.transactionalId, [offsets])
         (transaction.producerId, transaction.producerEpoch) = (producer.id, producer.epoch)

@@ -8,7 +8,7 @@ import Vocabulary
 /// StreamsGroupDescribe (89). Source: KIP-1071.
 struct StreamsGroupDescribeHandler: APIHandler {
     typealias Request = StreamsGroupDescribeRequest
-    private typealias Described = StreamsGroupDescribeResponse.DescribedGroup
+    private typealias Described = Response.DescribedGroup
 
     let groups: GroupCoordinator
 
@@ -19,15 +19,11 @@ struct StreamsGroupDescribeHandler: APIHandler {
         Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
     }
 
-    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
-        -> StreamsGroupDescribeResponse
-    {
-        var response = StreamsGroupDescribeResponse()
-        response.groups = request.groupIds.uniqued { $0 }.map { Described(of: $0, error) }
-        return response
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
+        Response(groups: request.groupIds.uniqued { $0 }.map { Described(of: $0, error) })
     }
 
-    func handle(_ request: Request, _ reply: Reply<StreamsGroupDescribeResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard groups.supportsStreamsProtocol else { return reply.fail(.unsupportedVersion) }
         let found = Described.collect(
             request.groupIds, from: groups, for: reply.context,
@@ -35,8 +31,7 @@ struct StreamsGroupDescribeHandler: APIHandler {
         ) {
             $0.streams.describe($1, forOperator: request.includeRebalances)
         }
-        var response = StreamsGroupDescribeResponse()
-        response.groups = found.groups
+        let response = Response(groups: found.groups)
         groups.runtime.respond(reply, response, after: found.dependencies)
     }
 }

@@ -26,15 +26,8 @@ final class StreamsGroupHeartbeatHandler: APIHandler {
         return [Access(.read, group: request.groupId)] + topics.map { Access(.describe, topic: $0) }
     }
 
-    static func route(_ request: Request, with router: Router) -> Route<Request> {
-        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
-    }
-
-    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
-        -> StreamsGroupHeartbeatResponse
-    {
-        var response = StreamsGroupHeartbeatResponse()
-        response.errorCode = error.rawValue
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
+        var response = Response(errorCode: error.rawValue)
         if error == .invalidGroupId {
             response.errorCode = ErrorCode.invalidRequest.rawValue
             response.errorMessage =
@@ -43,7 +36,7 @@ final class StreamsGroupHeartbeatHandler: APIHandler {
         return response
     }
 
-    func handle(_ request: Request, _ reply: Reply<StreamsGroupHeartbeatResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard groups.supportsStreamsProtocol else { return reply.fail(.unsupportedVersion) }
         let (group, context) = (request.groupId, reply.context)
         if group.isEmpty { return reply.fail(.invalidGroupId) }

@@ -23,12 +23,10 @@ extension GroupRecord {
     func encoded(group: String) -> CoordinatorRecord {
         let (type, member, value) = stored
         guard let member else {
-            var key = GroupKey()
-            key.groupId = group
+            let key = GroupKey(groupId: group)
             return CoordinatorRecord(type, key, value)
         }
-        var key = MemberKey()
-        (key.groupId, key.memberId) = (group, member)
+        let key = MemberKey(groupId: group, memberId: member)
         return CoordinatorRecord(type, key, value)
     }
 }

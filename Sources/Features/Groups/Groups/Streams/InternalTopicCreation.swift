@@ -23,8 +23,7 @@ struct InternalTopicCreation {
             return nil
         }
         notBefore = now.adding(milliseconds: Int64(Self.timeoutMs) + Self.retryMs)
-        var request = CreateTopicsRequest()
-        request.timeoutMs = Self.timeoutMs
+        var request = CreateTopicsRequest(timeoutMs: Self.timeoutMs)
         var partitions = 0
         for topic in topics {
             partitions += Int(topic.numPartitions)

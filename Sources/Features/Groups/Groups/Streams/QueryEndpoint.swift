@@ -29,9 +29,8 @@ struct QueryEndpoint: Hashable {
             tasks.flatMap { list in
                 (inputs[list.subtopologyId] ?? []).map { name -> Response.TopicPartition in
                     let count = layout.partitionCounts[name] ?? 0
-                    var topic = Response.TopicPartition()
-                    (topic.topic, topic.partitions) = (name, Array(list.partitions.prefix { $0 < count }))
-                    return topic
+                    return Response.TopicPartition(
+                        topic: name, partitions: Array(list.partitions.prefix { $0 < count }))
                 }.filter { !$0.partitions.isEmpty }
             }
         }

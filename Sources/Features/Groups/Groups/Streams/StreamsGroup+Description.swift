@@ -7,41 +7,31 @@ extension StreamsGroup {
     /// - Parameter history: nil leaves out the fields that only Needletail has.
     @_optimize(none)
     func described(history: [Rebalance]?) -> StreamsGroupDescribeResponse.DescribedGroup {
-        var group = Response.DescribedGroup()
-        (group.groupId, group.groupState) = (id, stateName)
-        (group.groupEpoch, group.assignmentEpoch) = (epoch, targetEpoch)
-        group.members = members.sorted.map(Self.described)
-        var shown = Response.Topology()
-        shown.epoch = topology.epoch
+        var group = Response.DescribedGroup(
+            groupId: id, groupState: stateName, groupEpoch: epoch, assignmentEpoch: targetEpoch,
+            members: members.sorted.map(Self.described))
+        var shown = Response.Topology(epoch: topology.epoch)
         shown.subtopologies = topology.subtopologies.map {
-            var entry = Response.Subtopology()
-            (entry.subtopologyId, entry.sourceTopics, entry.repartitionSinkTopics) = (
-                $0.id.text, $0.sources, $0.repartitionSinks
-            )
-            entry.repartitionSourceTopics = $0.repartitionSources.map(info)
-            entry.stateChangelogTopics = $0.changelogs.map(info)
-            return entry
+            .init(
+                subtopologyId: $0.id.text, sourceTopics: $0.sources,
+                repartitionSinkTopics: $0.repartitionSinks, stateChangelogTopics: $0.changelogs.map(info),
+                repartitionSourceTopics: $0.repartitionSources.map(info))
         }
         group.topology = shown
         guard let history else { return group }
         group.problem = (problems.map(\.detail) + [layout.warning].compactMap { $0 }).joined(separator: " ")
-        group.rebalances = history.map {
-            var entry = Response.Rebalance()
-            (entry.epoch, entry.time, entry.cause) = ($0.epoch, $0.at.milliseconds, $0.cause)
-            return entry
-        }
+        group.rebalances = history.map { .init(epoch: $0.epoch, time: $0.at.milliseconds, cause: $0.cause) }
         return group
     }
 
     @_optimize(none)
     private func info(_ topic: StreamsTopology.InternalTopic) -> Response.TopicInfo {
-        var info = Response.TopicInfo()
-        (info.name, info.replicationFactor) = (topic.name, topic.replicationFactor)
-        info.partitions = layout.partitionCounts[topic.name] ?? topic.partitions
-        info.topicConfigs = topic.configs.sorted { $0.key < $1.key }.map {
-            Self.pair($0.key.text, $0.value.text)
-        }
-        return info
+        .init(
+            name: topic.name, partitions: layout.partitionCounts[topic.name] ?? topic.partitions,
+            replicationFactor: topic.replicationFactor,
+            topicConfigs: topic.configs.sorted { $0.key < $1.key }.map {
+                Self.pair($0.key.text, $0.value.text)
+            })
     }
 
     @_optimize(none)
@@ -52,11 +42,7 @@ extension StreamsGroup {
         (entry.clientId, entry.clientHost) = (metadata.clientId, metadata.clientHost)
         (entry.topologyEpoch, entry.processId) = (metadata.topologyEpoch, metadata.processId)
         entry.clientTags = metadata.clientTags.map { pair($0.key, $0.value) }
-        entry.userEndpoint = metadata.userEndpoint.map {
-            var endpoint = Response.Endpoint()
-            (endpoint.host, endpoint.port) = ($0.host, $0.port)
-            return endpoint
-        }
+        entry.userEndpoint = metadata.userEndpoint.map { .init(host: $0.host, port: $0.port) }
         (entry.assignment.activeTasks, entry.assignment.standbyTasks) = (
             held.active.lists(), held.standby.lists()
         )
@@ -66,8 +52,6 @@ extension StreamsGroup {
     }
 
     private static func pair(_ key: String, _ value: String) -> Response.KeyValue {
-        var pair = Response.KeyValue()
-        (pair.key, pair.value) = (key, value)
-        return pair
+        .init(key: key, value: value)
     }
 }

@@ -162,10 +162,9 @@ final class StreamsGroup: AssignedGroup {
             setRebalanceTimer(of: member, inMs: members[member.id]?.revocationTimeoutMs)
         }
 
-        var response = StreamsGroupHeartbeatResponse()
-        (response.memberId, response.memberEpoch) = (member.id, next.epoch)
-        response.heartbeatIntervalMs = heartbeatIntervalMs(
-            isSettled: next.state == .stable && next.epoch == epoch)
+        var response = StreamsGroupHeartbeatResponse(
+            memberId: member.id, memberEpoch: next.epoch,
+            heartbeatIntervalMs: heartbeatIntervalMs(isSettled: next.state == .stable && next.epoch == epoch))
         // A client reports its tasks after every failed request, so the last condition repairs a lost response.
         if request.memberEpoch == 0 || next.assigned != member.current.assigned
             || next.assigned != owned ?? next.assigned

@@ -63,11 +63,8 @@ package final class StreamsGroups {
             return try table.existing(id, as: StreamsGroup.self).described(
                 history: forOperator ? desk.history[id] ?? [] : nil)
         } catch {
-            var described = StreamsGroupDescribeResponse.DescribedGroup()
-            (described.groupId, described.errorCode, described.errorMessage) = (
-                id, error.code.rawValue, error.message
-            )
-            return described
+            return StreamsGroupDescribeResponse.DescribedGroup(
+                errorCode: error.code.rawValue, errorMessage: error.message, groupId: id)
         }
     }
 

@@ -52,16 +52,10 @@ struct StreamsMember: GroupMember {
         if let process = request.processId { metadata.processId = process }
         if request.rebalanceTimeoutMs >= 0 { metadata.rebalanceTimeoutMs = request.rebalanceTimeoutMs }
         if let sent = request.userEndpoint {
-            var endpoint = StreamsGroupMemberMetadataValue.Endpoint()
-            (endpoint.host, endpoint.port) = (sent.host, sent.port)
-            metadata.userEndpoint = endpoint
+            metadata.userEndpoint = StreamsGroupMemberMetadataValue.Endpoint(host: sent.host, port: sent.port)
         }
         guard let tags = request.clientTags else { return }
-        metadata.clientTags = tags.map {
-            var tag = StreamsGroupMemberMetadataValue.KeyValue()
-            (tag.key, tag.value) = ($0.key, $0.value)
-            return tag
-        }
+        metadata.clientTags = tags.map { .init(key: $0.key, value: $0.value) }
     }
 
     func holds(_ owned: TaskSet) -> Bool {

@@ -46,19 +46,14 @@ enum StreamsRecord: GroupRecord {
         case .epoch(let epoch): return (StreamsGroupMetadataKey.recordType, nil, epoch?.stored)
         case .topology(let topology): return (StreamsGroupTopologyKey.recordType, nil, topology?.stored)
         case .targetEpoch(let epoch):
-            let value = epoch.map {
-                var value = StreamsGroupTargetAssignmentMetadataValue()
-                value.assignmentEpoch = $0
-                return value
-            }
+            let value = epoch.map { StreamsGroupTargetAssignmentMetadataValue(assignmentEpoch: $0) }
             return (StreamsGroupTargetAssignmentMetadataKey.recordType, nil, value)
         case .metadata(let member, let value):
             return (StreamsGroupMemberMetadataKey.recordType, member, value)
         case .target(let member, let tasks):
             let value = tasks.map {
-                var value = StreamsGroupTargetAssignmentMemberValue()
-                (value.activeTasks, value.standbyTasks) = ($0.active.lists(), $0.standby.lists())
-                return value
+                StreamsGroupTargetAssignmentMemberValue(
+                    activeTasks: $0.active.lists(), standbyTasks: $0.standby.lists())
             }
             return (StreamsGroupTargetAssignmentMemberKey.recordType, member, value)
         case .current(let member, let current):
@@ -85,11 +80,10 @@ extension StreamsEpoch {
     }
 
     fileprivate var stored: StreamsGroupMetadataValue {
-        var config = StreamsGroupMetadataValue.LastAssignmentConfig()
-        (config.key, config.value) = (Self.standbyKey, "\(standbyReplicas)")
-        var value = StreamsGroupMetadataValue()
-        (value.epoch, value.metadataHash, value.lastAssignmentConfigs) = (number, topicsHash, [config])
-        return value
+        let config = StreamsGroupMetadataValue.LastAssignmentConfig(
+            key: Self.standbyKey, value: "\(standbyReplicas)")
+        return StreamsGroupMetadataValue(
+            epoch: number, metadataHash: topicsHash, lastAssignmentConfigs: [config])
     }
 }
 
@@ -118,13 +112,10 @@ extension StreamsMember.Assignment {
                 return list
             }
         }
-        var value = Stored()
-        (value.memberEpoch, value.previousMemberEpoch, value.state) = (epoch, previousEpoch, state.rawValue)
-        (value.activeTasks, value.standbyTasks) = (
-            withEpochs(assigned.active.lists()), assigned.standby.lists()
-        )
-        value.activeTasksPendingRevocation = withEpochs(revoking.active.lists())
-        value.standbyTasksPendingRevocation = revoking.standby.lists()
-        return value
+        return Stored(
+            memberEpoch: epoch, previousMemberEpoch: previousEpoch, state: state.rawValue,
+            activeTasks: withEpochs(assigned.active.lists()), standbyTasks: assigned.standby.lists(),
+            activeTasksPendingRevocation: withEpochs(revoking.active.lists()),
+            standbyTasksPendingRevocation: revoking.standby.lists())
     }
 }

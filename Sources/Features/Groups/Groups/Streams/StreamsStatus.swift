@@ -23,9 +23,7 @@ struct StreamsStatus: Error {
     }
 
     var encoded: StreamsGroupHeartbeatResponse.Status {
-        var status = StreamsGroupHeartbeatResponse.Status()
-        (status.statusCode, status.statusDetail) = (code.rawValue, detail)
-        return status
+        StreamsGroupHeartbeatResponse.Status(statusCode: code.rawValue, statusDetail: detail)
     }
 
     /// The first few items, for a message.

@@ -113,13 +113,11 @@ struct TaskLayout {
         var seen: Set<String> = []
         for topic in topology.subtopologies.flatMap({ $0.repartitionSources + $0.changelogs })
         where image.topic(named: topic.name) == nil && seen.insert(topic.name).inserted {
-            var new = CreateTopicsRequest.CreatableTopic()
-            (new.name, new.numPartitions) = (topic.name, partitionCounts[topic.name] ?? 0)
-            new.replicationFactor = topic.replicationFactor == 0 ? -1 : topic.replicationFactor
+            var new = CreateTopicsRequest.CreatableTopic(
+                name: topic.name, numPartitions: partitionCounts[topic.name] ?? 0,
+                replicationFactor: topic.replicationFactor == 0 ? -1 : topic.replicationFactor)
             new.configs = topic.configs.sorted { $0.key < $1.key }.map {
-                var config = CreateTopicsRequest.CreatableTopicConfig()
-                (config.name, config.value) = ($0.key.text, $0.value.text)
-                return config
+                .init(name: $0.key.text, value: $0.value.text)
             }
             missingTopics.append(new)
         }

@@ -1,4 +1,5 @@
 import BrokerRuntime
+import GroupAPIs
 import Messages
 import Metadata
 import Partitions
@@ -10,7 +11,7 @@ import Vocabulary
 struct AlterShareGroupOffsetsHandler: APIHandler {
     typealias Request = AlterShareGroupOffsetsRequest
 
-    private typealias TopicResult = AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic
+    private typealias TopicResult = Response.AlterShareGroupOffsetsResponseTopic
 
     let loop: LoopEnvironment
     let shares: ShareGroupAdmin
@@ -20,28 +21,18 @@ struct AlterShareGroupOffsetsHandler: APIHandler {
         [Access(.read, group: request.groupId)]
     }
 
-    static func route(_ request: Request, with router: Router) -> Route<Request> {
-        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
-    }
-
     func handle(_ request: Request, _ reply: Reply<Response>) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         let permissions = loop.permissions(for: reply.context)
         var changes: [TopicID: [Int32: Int64]] = [:]
-        var response = AlterShareGroupOffsetsResponse()
-        response.responses = request.topics.map { check($0, permissions, &changes) }
+        let response = Response(responses: request.topics.map { check($0, permissions, &changes) })
         if changes.isEmpty { return reply.send(response) }
-        var change = AlterShareStateRequest()
-        change.groupId = request.groupId
+        var change = AlterShareStateRequest(groupId: request.groupId)
         change.topics = changes.sorted { $0.key < $1.key }.map { id, offsets in
-            var topic = AlterShareStateRequest.Topic()
-            (topic.topicId, topic.partitionCount) = (id, loop.topology.image.topic(id)!.partitionCount)
-            topic.resets = offsets.sorted { $0.key < $1.key }.map {
-                var reset = AlterShareStateRequest.Reset()
-                (reset.partition, reset.startOffset) = $0
-                return reset
-            }
+            var topic = AlterShareStateRequest.Topic(
+                topicId: id, partitionCount: loop.topology.image.topic(id)!.partitionCount)
+            topic.resets = offsets.sorted { $0.key < $1.key }.map { .init(partition: $0, startOffset: $1) }
             return topic
         }
         shares.alter(change, creates: true) { [response] result in
@@ -53,17 +44,16 @@ struct AlterShareGroupOffsetsHandler: APIHandler {
     }
 
     private func check(
-        _ wanted: AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic,
+        _ wanted: Request.AlterShareGroupOffsetsRequestTopic,
         _ permissions: Permissions,
         _ changes: inout [TopicID: [Int32: Int64]]
     ) -> TopicResult {
         let denial = permissions.denial(of: Access(.read, topic: wanted.topicName))
         let known = denial == nil ? loop.topology.image.topic(named: wanted.topicName) : nil
-        var topic = TopicResult()
-        (topic.topicName, topic.topicId) = (wanted.topicName, known?.id ?? .zero)
+        var topic = TopicResult(topicName: wanted.topicName, topicId: known?.id ?? .zero)
         topic.partitions = wanted.partitions.map { partition in
-            var result = AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponsePartition()
-            result.partitionIndex = partition.partitionIndex
+            var result = Response.AlterShareGroupOffsetsResponsePartition(
+                partitionIndex: partition.partitionIndex)
             guard let known, (0..<known.partitionCount).contains(partition.partitionIndex) else {
                 result.errorCode = (denial ?? .unknownTopicOrPartition).rawValue
                 return result

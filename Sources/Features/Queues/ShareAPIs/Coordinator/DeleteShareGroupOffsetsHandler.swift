@@ -1,4 +1,5 @@
 import BrokerRuntime
+import GroupAPIs
 import Messages
 import Metadata
 import Partitions
@@ -16,10 +17,6 @@ struct DeleteShareGroupOffsetsHandler: APIHandler {
     /// `handle` checks each topic.
     static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.delete, group: request.groupId)]
-    }
-
-    static func route(_ request: Request, with router: Router) -> Route<Request> {
-        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {

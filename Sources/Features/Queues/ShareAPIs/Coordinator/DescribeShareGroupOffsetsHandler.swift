@@ -10,11 +10,10 @@ import Vocabulary
 final class DescribeShareGroupOffsetsHandler: APIHandler {
     typealias Request = DescribeShareGroupOffsetsRequest
 
-    private typealias Wanted = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup
-    private typealias Group = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup
-    private typealias TopicResult = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseTopic
-    private typealias PartitionResult = DescribeShareGroupOffsetsResponse
-        .DescribeShareGroupOffsetsResponsePartition
+    private typealias Wanted = Request.DescribeShareGroupOffsetsRequestGroup
+    private typealias Group = Response.DescribeShareGroupOffsetsResponseGroup
+    private typealias TopicResult = Response.DescribeShareGroupOffsetsResponseTopic
+    private typealias PartitionResult = Response.DescribeShareGroupOffsetsResponsePartition
 
     /// Each group takes a request to its share coordinator.
     private static let groupsMax: Int = 10_000
@@ -39,13 +38,7 @@ final class DescribeShareGroupOffsetsHandler: APIHandler {
     }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = DescribeShareGroupOffsetsResponse()
-        response.groups = request.groups.map {
-            var group = Group()
-            (group.groupId, group.errorCode) = ($0.groupId, error.rawValue)
-            return group
-        }
-        return response
+        .init(groups: request.groups.map { Group(groupId: $0.groupId, errorCode: error.rawValue) })
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
@@ -84,15 +77,11 @@ final class DescribeShareGroupOffsetsHandler: APIHandler {
             }
         return listed.map { name, indexes in
             let denial = permissions.denial(of: Access(.describe, topic: name))
-            var topic = TopicResult()
-            (topic.topicName, topic.topicId) = (
-                name, denial == nil ? image.topic(named: name)?.id ?? .zero : .zero
-            )
+            var topic = TopicResult(
+                topicName: name, topicId: denial == nil ? image.topic(named: name)?.id ?? .zero : .zero)
             topic.partitions = indexes.map { index in
-                var result = PartitionResult()
-                (result.partitionIndex, result.startOffset, result.errorCode) = (
-                    index, -1, denial?.rawValue ?? 0
-                )
+                var result = PartitionResult(
+                    partitionIndex: index, startOffset: -1, errorCode: denial?.rawValue ?? 0)
                 guard denial == nil, let queue = byName[name]?[index] else { return result }
                 result.leaderEpoch = image.partition(queue.topicId, index)?.leaderEpoch.value ?? 0
                 Self.fill(&result, from: queue, includesCounts: includesCounts)

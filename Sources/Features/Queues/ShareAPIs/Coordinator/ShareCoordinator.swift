@@ -17,11 +17,15 @@ package final class ShareCoordinator: CoordinatorDelegate {
     let inspector: QueueInspector
     private let loop: LoopEnvironment
     private let writer: PartitionWriter
+    private let metrics: ShareMetrics
     private var isMeasuring: Bool = false
     private var hasShards: Bool = false
     private var memoryWarning: RepeatedLine = RepeatedLine()
 
-    package init(loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections) {
+    package init(
+        loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections, metrics: ShareMetrics
+    ) {
+        self.metrics = metrics
         self.loop = loop
         self.writer = writer
         inspector = QueueInspector(loop: loop, peers: peers)
@@ -57,7 +61,7 @@ package final class ShareCoordinator: CoordinatorDelegate {
 
     package func makeMachine() -> ShareStateShard {
         ShareStateShard(
-            loop.shareMetrics.memory, image: loop.topology.image, now: loop.turn.now,
+            metrics.memory, image: loop.topology.image, now: loop.turn.now,
             seed: loop.random.next())
     }
 
@@ -71,7 +75,7 @@ package final class ShareCoordinator: CoordinatorDelegate {
         loop.turn.log(
             .warning, "Memory limit for share state reached; queues stop at their next scheduled record.",
             [
-                ("bytes", "\(loop.shareMetrics.memory.bytes)"),
+                ("bytes", "\(metrics.memory.bytes)"),
                 ("setting", "share.coordinator.memory.max.bytes"),
             ])
     }
@@ -80,16 +84,25 @@ package final class ShareCoordinator: CoordinatorDelegate {
 
     package func publishMetrics(of machines: [ShareStateShard]) {
         hasShards = !machines.isEmpty
-        if !hasShards { loop.shareMetrics.gauges.publish([], of: loop.id) }
+        if !hasShards { metrics.gauges.publish([], of: loop.id) }
         guard hasShards, !isMeasuring else { return }
         isMeasuring = true
         let snapshots = machines.flatMap { machine in machine.groupIDs.flatMap(machine.snapshots) }
         inspector.count(snapshots) { [unowned self] counts in
             isMeasuring = false
-            if hasShards {
-                loop.shareMetrics.gauges.publish(gauges(snapshots, counts), of: loop.id)
-            }
+            if hasShards { publish(gauges(snapshots, counts)) }
         }
+    }
+
+    private func publish(_ gauges: [QueueGauges]) {
+        metrics.gauges.publish(gauges, of: loop.id)
+        var backlogs: [ExactText: BacklogHistory.Backlog] = [:]
+        for queue in gauges {
+            backlogs[queue.group.exact, default: .init()].add(
+                waiting: queue.waiting, scheduled: queue.scheduled, inFlight: queue.inFlight,
+                oldest: queue.oldestWaitingTime, now: loop.turn.now.timestamp)
+        }
+        loop.broker.metrics.backlogs.record(backlogs, at: loop.now)
     }
 
     /// Sums each topic's partitions, which are adjacent.

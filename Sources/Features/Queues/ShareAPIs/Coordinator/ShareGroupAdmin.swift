@@ -40,12 +40,9 @@ package final class ShareGroupAdmin: ShareGroupDeleter {
                 (initialized, recheckTimer) = ([:], nil)
             }
         }
-        var request = AlterShareStateRequest()
-        request.groupId = group
+        var request = AlterShareStateRequest(groupId: group)
         request.topics = missing.sorted { $0.key < $1.key }.map {
-            var topic = AlterShareStateRequest.Topic()
-            (topic.topicId, topic.partitionCount) = $0
-            return topic
+            AlterShareStateRequest.Topic(topicId: $0.0, partitionCount: $0.1)
         }
         let isWanted = { [groups] in groups.runtime.isCurrent(shard) && shard.machine.shares.contains(group) }
         client.callWithRetry(request, about: group, error: \.errorCode, isStillWanted: isWanted) {
@@ -90,8 +87,7 @@ package final class ShareGroupAdmin: ShareGroupDeleter {
 
     /// The queues go first, so that none outlives its group.
     package func delete(_ group: String, completion: @escaping (ErrorCode) -> Void) {
-        var request = AlterShareStateRequest()
-        (request.groupId, request.deletesGroup) = (group, true)
+        let request = AlterShareStateRequest(groupId: group, deletesGroup: true)
         alter(request, creates: false) { [unowned self] result in
             if case .failure(let error) = result { return completion(error.code) }
             switch groups.runtime.shard(for: group, writes: true) {
@@ -118,8 +114,7 @@ package final class ShareGroupAdmin: ShareGroupDeleter {
             return completion(.failure(error))
         }
         guard client.hasStateTopic else { return completion(.success([])) }
-        var request = DescribeShareStateRequest()
-        request.groupId = group
+        let request = DescribeShareStateRequest(groupId: group)
         client.callWithRetry(request, about: group, error: \.errorCode) { response in
             let code = response.map { ErrorCode(rawValue: $0.errorCode) ?? .unknownServerError }
             completion(

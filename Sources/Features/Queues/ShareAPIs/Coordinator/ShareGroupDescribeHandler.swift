@@ -23,9 +23,7 @@ struct ShareGroupDescribeHandler: APIHandler {
     }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = ShareGroupDescribeResponse()
-        response.groups = request.groupIds.uniqued { $0 }.map { Described(of: $0, error) }
-        return response
+        ShareGroupDescribeResponse(groups: request.groupIds.uniqued { $0 }.map { Described(of: $0, error) })
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
@@ -34,8 +32,7 @@ struct ShareGroupDescribeHandler: APIHandler {
             request.groupIds, from: groups, for: reply.context,
             includesOperations: request.includeAuthorizedOperations
         ) { $0.shares.describe($1, $0.image) }
-        var response = ShareGroupDescribeResponse()
-        response.groups = found.groups
+        let response = ShareGroupDescribeResponse(groups: found.groups)
         groups.runtime.respond(reply, response, after: found.dependencies)
     }
 }

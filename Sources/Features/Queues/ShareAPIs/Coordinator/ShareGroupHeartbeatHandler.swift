@@ -24,13 +24,8 @@ final class ShareGroupHeartbeatHandler: APIHandler {
             + (request.subscribedTopicNames ?? []).map { Access(.describe, topic: $0) }
     }
 
-    static func route(_ request: Request, with router: Router) -> Route<Request> {
-        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
-    }
-
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = ShareGroupHeartbeatResponse()
-        response.errorCode = error.rawValue
+        var response = ShareGroupHeartbeatResponse(errorCode: error.rawValue)
         if error == .invalidGroupId {
             response.errorCode = ErrorCode.invalidRequest.rawValue
             response.errorMessage =

@@ -11,59 +11,45 @@ import Vocabulary
 
 /// ReadShareState (9000): a partition leader takes over queues and loads them.
 struct ReadShareStateHandler: APIHandler {
+    typealias Request = ReadShareStateRequest
+
     private static let responseBytesMax: Int = 1 << 20
 
     let coordinator: ShareCoordinator
 
-    static func accesses(of request: ReadShareStateRequest, version: Int16) -> [Access] {
-        [.clusterAction]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [.clusterAction] }
 
-    static func route(_ request: ReadShareStateRequest, with router: Router) -> Route<
-        ReadShareStateRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(request, items: \.queues, results: \.results, .toCoordinator) {
             router.coordinator(.share, of: $0.groupId)
         }
     }
 
-    static func errorResponse(to request: ReadShareStateRequest, _ error: ErrorCode, version: Int16)
-        -> ReadShareStateResponse
-    {
-        response(request.queues.map { _ in failure(error) })
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
+        Response(results: request.queues.map { _ in failure(error) })
     }
 
-    func handle(_ request: ReadShareStateRequest, _ reply: Reply<ReadShareStateResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         var bytesLeft = Self.responseBytesMax
         coordinator.apply(
             request.queues, group: \.groupId, reply, failure: Self.failure,
-            change: { $1.read($0, bytesLeft: &bytesLeft) }, response: Self.response)
+            change: { $1.read($0, bytesLeft: &bytesLeft) }, response: Response.init(results:))
     }
 
-    private static func failure(_ error: ErrorCode) -> ReadShareStateResponse.QueueResult {
-        var result = ReadShareStateResponse.QueueResult()
-        result.errorCode = error.rawValue
-        return result
-    }
-
-    private static func response(_ results: [ReadShareStateResponse.QueueResult]) -> ReadShareStateResponse {
-        var response = ReadShareStateResponse()
-        response.results = results
-        return response
+    private static func failure(_ error: ErrorCode) -> Response.QueueResult {
+        .init(errorCode: error.rawValue)
     }
 }
 
 /// WriteShareState (9001): a partition leader stores the changes of its queues.
 struct WriteShareStateHandler: APIHandler {
+    typealias Request = WriteShareStateRequest
+
     let coordinator: ShareCoordinator
 
-    static func accesses(of request: WriteShareStateRequest, version: Int16) -> [Access] {
-        [.clusterAction]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [.clusterAction] }
 
-    static func route(_ request: WriteShareStateRequest, with router: Router) -> Route<
-        WriteShareStateRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         if request.queues.count == 1 {
             return Route(to: router.coordinator(.share, of: request.queues[0].groupId), .toCoordinator)
         }
@@ -72,49 +58,35 @@ struct WriteShareStateHandler: APIHandler {
         }
     }
 
-    static func errorResponse(to request: WriteShareStateRequest, _ error: ErrorCode, version: Int16)
-        -> WriteShareStateResponse
-    {
-        response(request.queues.map { _ in result(error) })
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
+        Response(results: request.queues.map { _ in result(error) })
     }
 
-    func handle(_ request: WriteShareStateRequest, _ reply: Reply<WriteShareStateResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         coordinator.apply(
             request.queues, group: { $0.groupId }, reply, failure: { Self.result($0) },
-            change: { Self.result($1.write($0), isMemoryFull: $1.isMemoryFull) }, response: Self.response)
+            change: { Self.result($1.write($0), isMemoryFull: $1.isMemoryFull) },
+            response: Response.init(results:))
     }
 
-    private static func result(_ error: ErrorCode, isMemoryFull: Bool = false)
-        -> WriteShareStateResponse.QueueResult
-    {
-        var result = WriteShareStateResponse.QueueResult()
-        (result.errorCode, result.isMemoryFull) = (error.rawValue, isMemoryFull)
-        return result
-    }
-
-    private static func response(_ results: [WriteShareStateResponse.QueueResult]) -> WriteShareStateResponse
-    {
-        var response = WriteShareStateResponse()
-        response.results = results
-        return response
+    private static func result(_ error: ErrorCode, isMemoryFull: Bool = false) -> Response.QueueResult {
+        .init(errorCode: error.rawValue, isMemoryFull: isMemoryFull)
     }
 }
 
 /// AlterShareState (9002): the group coordinator creates, resets and deletes a group's queues.
 struct AlterShareStateHandler: APIHandler {
+    typealias Request = AlterShareStateRequest
+
     let coordinator: ShareCoordinator
 
-    static func accesses(of request: AlterShareStateRequest, version: Int16) -> [Access] {
-        [.clusterAction]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [.clusterAction] }
 
-    static func route(_ request: AlterShareStateRequest, with router: Router) -> Route<
-        AlterShareStateRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(to: router.coordinator(.share, of: request.groupId), .toCoordinator)
     }
 
-    func handle(_ request: AlterShareStateRequest, _ reply: Reply<AlterShareStateResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let runtime = coordinator.runtime
         runtime.withShard(for: request.groupId, writes: true, request, reply) { shard in
             let response = shard.machine.alter(request)
@@ -126,24 +98,21 @@ struct AlterShareStateHandler: APIHandler {
 
 /// DescribeShareState (9003): counts a group's tasks.
 struct DescribeShareStateHandler: APIHandler {
+    typealias Request = DescribeShareStateRequest
+
     let coordinator: ShareCoordinator
 
-    static func accesses(of request: DescribeShareStateRequest, version: Int16) -> [Access] {
-        [.clusterAction]
-    }
+    static func accesses(of request: Request, version: Int16) -> [Access] { [.clusterAction] }
 
-    static func route(_ request: DescribeShareStateRequest, with router: Router) -> Route<
-        DescribeShareStateRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(to: router.coordinator(.share, of: request.groupId), .toCoordinator)
     }
 
-    func handle(_ request: DescribeShareStateRequest, _ reply: Reply<DescribeShareStateResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         coordinator.runtime.withShard(for: request.groupId, writes: false, request, reply) {
             [coordinator] shard in
             coordinator.inspector.count(shard.machine.snapshots(of: request.groupId)) { counts in
-                var response = DescribeShareStateResponse()
-                response.queues = counts
+                let response = Response(queues: counts)
                 coordinator.runtime.respond(reply, response, after: [shard.state(of: request.groupId)])
             }
         }
@@ -164,17 +133,12 @@ struct ListShareStartOffsetsHandler: APIHandler {
         }
     }
 
-    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16)
-        -> ListShareStartOffsetsResponse
-    {
-        var result = ListShareStartOffsetsResponse.StateResult()
-        result.errorCode = error.rawValue
-        var response = ListShareStartOffsetsResponse()
-        response.results = request.statePartitions.map { _ in result }
-        return response
+    static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
+        let result = Response.StateResult(errorCode: error.rawValue)
+        return Response(results: request.statePartitions.map { _ in result })
     }
 
-    func handle(_ request: Request, _ reply: Reply<ListShareStartOffsetsResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         let wanted = Set(
             request.partitions.map { TopicIDPartition(topic: $0.topicId, partition: $0.partition) })
         var response = Self.errorResponse(to: request, .notCoordinator, version: 0)

@@ -83,7 +83,7 @@ final class DeadLetterForwarder {
         services.deadLetters.produce(batch.finish(), to: topic, partition: index) { [self] problem in
             if problem?.isAboutSize == true, shrink(sent) { return finish(archiving: []) }
             if let problem, !Canary.archivesWithoutDeadLetter.isChosen { return fail(problem.message) }
-            loop.shareMetrics.deadLetters.add(UInt64(sent.count))
+            services.metrics.deadLetters.add(UInt64(sent.count))
             finish(archiving: sent)
         }
     }
@@ -111,7 +111,7 @@ final class DeadLetterForwarder {
     }
 
     private func fail(_ problem: String) {
-        loop.shareMetrics.deadLetterErrors.add(1)
+        services.metrics.deadLetterErrors.add(1)
         if errorLine.occurred(at: loop.now) != nil {
             loop.turn.log(
                 .warning, "Cannot write dead letters; the failed records wait.",

@@ -33,12 +33,9 @@ struct DeadLetterProducer {
         guard batch.count <= Self.requestBytesMax else {
             return completion(Problem(message: "the batch is too large for a request", isAboutSize: true))
         }
-        var (request, data, part) = (
-            ProduceRequest(), ProduceRequest.TopicProduceData(), ProduceRequest.PartitionProduceData()
-        )
-        (part.index, part.records) = (index, batch)
-        (data.name, data.partitionData) = (topic.name, [part])
-        (request.acks, request.timeoutMs, request.topicData) = (-1, Self.timeoutMs, [data])
+        let part = ProduceRequest.PartitionProduceData(index: index, records: batch)
+        let data = ProduceRequest.TopicProduceData(name: topic.name, partitionData: [part])
+        let request = ProduceRequest(acks: -1, timeoutMs: Self.timeoutMs, topicData: [data])
         // Later versions identify topics by id.
         peers.call(request, versionMax: 12, to: leader, for: .deadLetters) { response in
             guard let result = response?.responses.first?.partitionResponses.first else {

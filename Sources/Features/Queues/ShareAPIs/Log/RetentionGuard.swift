@@ -84,12 +84,8 @@ final class RetentionGuard {
 
     /// - Parameter completion: also receives whether every coordinator has responded.
     private func listStartOffsets(in keys: [TopicIDPartition], completion: @escaping (Starts, Bool) -> Void) {
-        var request = ListShareStartOffsetsRequest()
-        request.partitions = keys.map { key in
-            var item = ListShareStartOffsetsRequest.Partition()
-            (item.topicId, item.partition) = (key.topic, key.partition)
-            return item
-        }
+        var request = ListShareStartOffsetsRequest(
+            partitions: keys.map { key in .init(topicId: key.topic, partition: key.partition) })
         let coordinators = client.statePartitionsByLeader()
         var (starts, isComplete, outstanding) = (Starts(), true, coordinators.count)
         if coordinators.isEmpty { return completion(starts, false) }

@@ -137,7 +137,7 @@ final class TaskSource {
                 checkRetention(of: record.offset, dueAt: time, batch.header)
                 dueAt = time
             }
-            if record.schedule == .malformed { loop.shareMetrics.malformedSchedules.add(1) }
+            if record.schedule == .malformed { services.metrics.malformedSchedules.add(1) }
             queue.admit(record.offset, leaderEpoch: batch.header.partitionLeaderEpoch, dueAt: dueAt, now: now)
             return true
         }
@@ -187,7 +187,7 @@ final class TaskSource {
         guard let config = scope.topicConfig(in: loop)?.log, config.cleanupDelete, config.retentionMs >= 0,
             dueAt - max(0, header.maxTimestamp) > max(config.retentionMs, config.shareRetentionMs)
         else { return }
-        loop.shareMetrics.schedulesPastRetention.add(1)
+        services.metrics.schedulesPastRetention.add(1)
         guard let count = retentionLine.occurred(at: loop.now) else { return }
         loop.turn.log(
             .warning,

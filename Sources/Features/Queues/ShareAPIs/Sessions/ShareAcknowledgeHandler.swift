@@ -26,9 +26,7 @@ struct ShareAcknowledgeHandler: AnyBrokerHandler {
                 var leaders = CurrentLeaders(loop: requests.loop, context: reply.context)
                 for key in outcome.keys.sorted() { Self.add(outcome[key]!, of: key, to: &response, &leaders) }
                 response.nodeEndpoints = leaders.nodes.map {
-                    var node = ShareAcknowledgeResponse.NodeEndpoint()
-                    (node.nodeId, node.host, node.port, node.rack) = ($0.id.value, $0.host, $0.port, $0.rack)
-                    return node
+                    .init(nodeId: $0.id.value, host: $0.host, port: $0.port, rack: $0.rack)
                 }
             }
             reply.send(response)
@@ -36,20 +34,17 @@ struct ShareAcknowledgeHandler: AnyBrokerHandler {
     }
 
     private static func asFetch(_ request: ShareAcknowledgeRequest) -> ShareFetchRequest {
-        var fetch = ShareFetchRequest()
-        (fetch.groupId, fetch.memberId, fetch.maxBytes) = (request.groupId, request.memberId, 0)
-        (fetch.shareSessionEpoch, fetch.isRenewAck) = (request.shareSessionEpoch, request.isRenewAck)
+        var fetch = ShareFetchRequest(
+            groupId: request.groupId, memberId: request.memberId,
+            shareSessionEpoch: request.shareSessionEpoch, maxBytes: 0, isRenewAck: request.isRenewAck)
         fetch.topics = request.topics.map { acknowledged in
-            var topic = ShareFetchRequest.FetchTopic()
-            topic.topicId = acknowledged.topicId
+            var topic = ShareFetchRequest.FetchTopic(topicId: acknowledged.topicId)
             topic.partitions = acknowledged.partitions.map { part in
-                var partition = ShareFetchRequest.FetchPartition()
-                partition.partitionIndex = part.partitionIndex
+                var partition = ShareFetchRequest.FetchPartition(partitionIndex: part.partitionIndex)
                 partition.acknowledgementBatches = part.acknowledgementBatches.map {
-                    var batch = ShareFetchRequest.AcknowledgementBatch()
-                    (batch.firstOffset, batch.lastOffset) = ($0.firstOffset, $0.lastOffset)
-                    batch.acknowledgeTypes = $0.acknowledgeTypes
-                    return batch
+                    .init(
+                        firstOffset: $0.firstOffset, lastOffset: $0.lastOffset,
+                        acknowledgeTypes: $0.acknowledgeTypes)
                 }
                 return partition
             }
@@ -62,15 +57,13 @@ struct ShareAcknowledgeHandler: AnyBrokerHandler {
         _ outcome: PartitionOutcome, of key: TopicIDPartition, to response: inout ShareAcknowledgeResponse,
         _ leaders: inout CurrentLeaders
     ) {
-        var part = ShareAcknowledgeResponse.PartitionData()
-        (part.partitionIndex, part.errorCode) = (key.partition, outcome.acknowledgeError?.code.rawValue ?? 0)
-        part.errorMessage = outcome.acknowledgeError?.message
+        var part = ShareAcknowledgeResponse.PartitionData(
+            partitionIndex: key.partition, errorCode: outcome.acknowledgeError?.code.rawValue ?? 0,
+            errorMessage: outcome.acknowledgeError?.message)
         (part.currentLeader.leaderId, part.currentLeader.leaderEpoch) = leaders.leader(
             of: key, after: outcome)
         if response.responses.last?.topicId != key.topic {
-            var topic = ShareAcknowledgeResponse.ShareAcknowledgeTopicResponse()
-            topic.topicId = key.topic
-            response.responses.append(topic)
+            response.responses.append(.init(topicId: key.topic))
         }
         response.responses[response.responses.count - 1].partitions.append(part)
     }

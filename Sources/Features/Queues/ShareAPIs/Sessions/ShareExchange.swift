@@ -163,10 +163,9 @@ final class ShareExchange: DelayedRequest {
     }
 
     private func request(for part: Part, epoch: Int32) -> ShareFetchRequest {
-        var request = ShareFetchRequest()
-        (request.groupId, request.memberId) = (session.key.group.text, session.key.member.text)
-        (request.shareSessionEpoch, request.maxBytes) = (epoch, 0)
-        request.isRenewAck = part.parsed.contains { $0.batches.contains(where: \.renews) }
+        var request = ShareFetchRequest(
+            groupId: session.key.group.text, memberId: session.key.member.text, shareSessionEpoch: epoch,
+            maxBytes: 0, isRenewAck: part.parsed.contains { $0.batches.contains(where: \.renews) })
         if let fetch = part.fetch {
             (request.maxRecords, request.maxBytes) = (
                 Int32(clamping: fetch.recordsMax), Int32(clamping: fetch.bytesMax)
@@ -177,18 +176,13 @@ final class ShareExchange: DelayedRequest {
         let fetched = part.fetch?.partitions ?? []
         let onlyAcknowledged = Set(part.encoded.keys).subtracting(fetched).sorted()
         func topic(_ partition: TopicIDPartition) -> ShareFetchRequest.FetchTopic {
-            var (topic, entry) = (ShareFetchRequest.FetchTopic(), ShareFetchRequest.FetchPartition())
-            (entry.partitionIndex, entry.acknowledgementBatches) = (
-                partition.partition, part.encoded[partition] ?? []
-            )
-            (topic.topicId, topic.partitions) = (partition.topic, [entry])
-            return topic
+            let entry = ShareFetchRequest.FetchPartition(
+                partitionIndex: partition.partition, acknowledgementBatches: part.encoded[partition] ?? [])
+            return ShareFetchRequest.FetchTopic(topicId: partition.topic, partitions: [entry])
         }
         request.topics = (fetched + onlyAcknowledged).map(topic)
         request.forgottenTopicsData = onlyAcknowledged.map {
-            var forgotten = ShareFetchRequest.ForgottenTopic()
-            (forgotten.topicId, forgotten.partitions) = ($0.topic, [$0.partition])
-            return forgotten
+            .init(topicId: $0.topic, partitions: [$0.partition])
         }
         return request
     }

@@ -32,9 +32,7 @@ struct ShareFetchHandler: AnyBrokerHandler {
                     Self.add(part, of: key, to: &response, &leaders)
                 }
                 response.nodeEndpoints = leaders.nodes.map {
-                    var node = ShareFetchResponse.NodeEndpoint()
-                    (node.nodeId, node.host, node.port, node.rack) = ($0.id.value, $0.host, $0.port, $0.rack)
-                    return node
+                    .init(nodeId: $0.id.value, host: $0.host, port: $0.port, rack: $0.rack)
                 }
             }
             reply.send(response)
@@ -45,25 +43,18 @@ struct ShareFetchHandler: AnyBrokerHandler {
         _ outcome: PartitionOutcome, of key: TopicIDPartition, to response: inout ShareFetchResponse,
         _ leaders: inout CurrentLeaders
     ) {
-        var part = ShareFetchResponse.PartitionData()
-        (part.partitionIndex, part.records) = (key.partition, outcome.records)
-        (part.errorCode, part.errorMessage) = (
-            outcome.fetchError?.code.rawValue ?? 0, outcome.fetchError?.message
-        )
-        part.acknowledgeErrorCode = outcome.acknowledgeError?.code.rawValue ?? 0
-        part.acknowledgeErrorMessage = outcome.acknowledgeError?.message
+        var part = ShareFetchResponse.PartitionData(
+            partitionIndex: key.partition, errorCode: outcome.fetchError?.code.rawValue ?? 0,
+            errorMessage: outcome.fetchError?.message,
+            acknowledgeErrorCode: outcome.acknowledgeError?.code.rawValue ?? 0,
+            acknowledgeErrorMessage: outcome.acknowledgeError?.message, records: outcome.records)
         (part.currentLeader.leaderId, part.currentLeader.leaderEpoch) = leaders.leader(
             of: key, after: outcome)
         part.acquiredRecords = outcome.acquired.map { offsets, deliveries in
-            var range = ShareFetchResponse.AcquiredRecords()
-            (range.firstOffset, range.lastOffset) = (offsets.lowerBound, offsets.upperBound)
-            range.deliveryCount = deliveries
-            return range
+            .init(firstOffset: offsets.lowerBound, lastOffset: offsets.upperBound, deliveryCount: deliveries)
         }
         if response.responses.last?.topicId != key.topic {
-            var topic = ShareFetchResponse.ShareFetchableTopicResponse()
-            topic.topicId = key.topic
-            response.responses.append(topic)
+            response.responses.append(ShareFetchResponse.ShareFetchableTopicResponse(topicId: key.topic))
         }
         response.responses[response.responses.count - 1].partitions.append(part)
     }

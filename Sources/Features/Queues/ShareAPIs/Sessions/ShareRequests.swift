@@ -128,7 +128,7 @@ package final class ShareRequests {
     private func sessions(of connection: BrokerConnection) -> ConnectionSessions {
         if let known = connection.client.resource(ConnectionSessions.self) { return known }
         let token = SessionToken(loop: loop.id.index, connection: connection.id)
-        let sessions = ConnectionSessions(metrics: loop.shareMetrics) { [partitions] session in
+        let sessions = ConnectionSessions(metrics: partitions.metrics) { [partitions] session in
             let group = session.key.group.text
             partitions.send(.disconnected(group: group, session.member, token), about: group)
         }

@@ -29,11 +29,9 @@ final class QueueLoad {
     private var loop: LoopEnvironment { services.loop }
 
     func read(from cursor: Int32 = -1) {
-        var item = ReadShareStateRequest.Queue()
-        (item.groupId, item.topicId, item.partition) = (scope.group, scope.key.topic, scope.key.partition)
-        (item.leaderEpoch, item.stateEpoch, item.cursor) = (
-            scope.epoch.value, loaded?.stateEpoch ?? 0, cursor
-        )
+        let item = ReadShareStateRequest.Queue(
+            groupId: scope.group, topicId: scope.key.topic, partition: scope.key.partition,
+            leaderEpoch: scope.epoch.value, stateEpoch: loaded?.stateEpoch ?? 0, cursor: cursor)
         services.reads.submit(for: scope.group, .init(build: { [item] in item }, completion: received))
     }
 

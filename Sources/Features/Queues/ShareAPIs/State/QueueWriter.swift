@@ -59,17 +59,12 @@ final class QueueWriter {
         waiters = []
         let (pages, position) = (queue.takeChanges(), queue.position)
         sentPages = pages.map(\.number)
-        var item = WriteShareStateRequest.Queue()
-        (item.groupId, item.topicId, item.partition) = (scope.group, scope.key.topic, scope.key.partition)
-        (item.stateEpoch, item.sequence) = (stateEpoch, sequence)
-        (item.nextOffset, item.lastLeaderEpoch) = (position.nextOffset, position.lastLeaderEpoch)
-        (item.deadCount, item.expiredCount) = (position.deadCount, position.expiredCount)
-        item.pages = pages.map {
-            var page = WriteShareStateRequest.Page()
-            (page.number, page.entries) = ($0.number, $0.entries)
-            return page
-        }
-        return item
+        return WriteShareStateRequest.Queue(
+            groupId: scope.group, topicId: scope.key.topic, partition: scope.key.partition,
+            stateEpoch: stateEpoch, sequence: sequence, nextOffset: position.nextOffset,
+            lastLeaderEpoch: position.lastLeaderEpoch, deadCount: position.deadCount,
+            expiredCount: position.expiredCount,
+            pages: pages.map { .init(number: $0.number, entries: $0.entries) })
     }
 
     private func completed(_ result: WriteShareStateResponse.QueueResult?) {

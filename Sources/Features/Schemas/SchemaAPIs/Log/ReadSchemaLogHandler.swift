@@ -89,8 +89,7 @@ private final class LogRead: Work, @unchecked Sendable {
             && (offset > bounds.reader.endOffset || offset < bounds.startOffset
                 || bounds.epoch(at: Offset(request.offset - 1)).value != request.lastEpoch
                 || offset < mark.offset && mark.generation != request.removalGeneration)
-        var response = ReadSchemaLogResponse()
-        response.errorCode = (mustRestart ? .offsetOutOfRange : error).rawValue
+        var response = ReadSchemaLogResponse(errorCode: (mustRestart ? .offsetOutOfRange : error).rawValue)
         guard response.errorCode == 0 else { return response }
         (response.highWatermark, response.nextOffset, response.batches) = (
             bounds.highWatermark.value, next.value, batches

@@ -28,6 +28,7 @@ struct FieldCheck {
     /// Nil if the id is enough, or the schema cannot be parsed. `EnforcementMonitor` reports that.
     private var parsed: (any ParsedSchema)?
     private var isJSON: Bool = false
+    private var isEncoded: Bool = false
     private var recordName: ExactText?
 
     init(
@@ -89,7 +90,7 @@ struct FieldCheck {
         else {
             throw unknown("the \(part)'s schema \(tag) is not in the registry")
         }
-        (stored, isJSON) = (schema, schema.format == .json)
+        (stored, isJSON, isEncoded) = (schema, schema.format == .json, schema.encodesPayload)
         if rule.strategy == .topic { try requireRegistered(tag, under: "\(rules.topic)-\(part)") }
         if rule.level == .payload || rule.strategy != .topic {
             if isOnLoop {
@@ -113,7 +114,7 @@ struct FieldCheck {
             }
             recordName = name.exact
         }
-        guard rule.level == .payload else { return }
+        guard rule.level == .payload, !isEncoded else { return }
         let factor = isJSON ? Self.jsonFactor : 1
         steps -= isJSON ? payload.count * factor : payload.count / 8
         if isOnLoop, steps <= 0 { throw .postponed }

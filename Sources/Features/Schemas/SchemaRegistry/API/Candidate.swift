@@ -40,7 +40,7 @@ struct Candidate {
         (self.call, self.subject, self.config, self.format, self.given) = (
             call, subject, config, format, given
         )
-        self.references = normalizes ? Self.sorted(references) : references
+        self.references = references
         (text, contract) = (
             (try? parsed.get())?.storedText(normalized: normalizes) ?? given, DataContract(body)
         )
@@ -50,7 +50,10 @@ struct Candidate {
         }
     }
 
-    var unenforced: [String] {
+    var warnings: [String] { unenforced.map { "Validation cannot check \($0)" } }
+
+    private var unenforced: [String] {
+        if contract.encodesPayload { return contract.unenforced }
         do { return try parsed.get().unenforced } catch { return [error.asUnenforced] }
     }
 
@@ -68,9 +71,10 @@ struct Candidate {
 
     /// - Parameter verbatim: keeps the text as it was sent, and so its GUID. Descriptors are always converted.
     func stored(verbatim: Bool = false) -> StoredSchema {
-        let keeps = verbatim && !normalizes && (format != .protobuf || given.utf8.contains(UInt8(ascii: ";")))
+        let keeps = verbatim && (format != .protobuf || given.utf8.contains(UInt8(ascii: ";")))
         return StoredSchema(
-            format, keeps ? given : text, in: subject.context, references: references, contract: contract)
+            format, keeps ? given : text, in: subject.context,
+            references: normalizes && !keeps ? Self.sorted(references) : references, contract: contract)
     }
 
     mutating func inheritContract(from previous: SubjectVersion?) {
@@ -81,7 +85,7 @@ struct Candidate {
 
     /// The latest of `versions` that is this schema.
     func match(among versions: [SubjectVersion]) -> SubjectVersion? {
-        let similar = versions.filter { $0.schema.format == format && contract.matches($0.schema.contract) }
+        let similar = versions.filter { $0.schema.format == format && contract.matches($0) }
         func hasReferences(_ schema: StoredSchema) -> Bool {
             Self.sorted(schema.references) == Self.sorted(references)
         }
@@ -96,9 +100,9 @@ struct Candidate {
         if similar.isEmpty { return nil }
         // Another registry may have laid the text out differently, and Avro serializers send references inline.
         let sorted = format == .protobuf ? nil : StoredSchema.json(given)?.withSortedKeys
-        let plain = try? parsed.get().storedText(normalized: false)
-        let compact = plain == nil ? compacted(given) : nil
-        let hashes = [text, bare, plain, sorted?.description].compactMap { $0?.exact.hashValue }
+        let compact = (try? parsed.get()) == nil ? compacted(given) : nil
+        let resolved = resolvedAvro(try? parsed.get())
+        let hashes = [text, bare, resolved, sorted?.description].compactMap { $0?.exact.hashValue }
         return similar.last { entry in
             let (schema, isSimilar) = (entry.schema, hasReferences(entry.schema))
             if let compact { return isSimilar && compacted(schema.text) == compact }
@@ -106,7 +110,8 @@ struct Candidate {
                 schema.mayHaveLayout(hashedAs: hashes, texts: { layouts(of: schema) })
             else { return false }
             let other = try? call.parsed(schema)
-            guard isSimilar else { return other?.text(format: "resolved")?.exact == plain?.exact }
+            if let resolved, resolvedAvro(other)?.exact == resolved.exact { return true }
+            guard isSimilar else { return false }
             return [text.exact, bare.exact].contains(other?.storedText(normalized: normalizes).exact)
                 || sorted.map(schema.isSorted(json:)) == true
         }
@@ -116,9 +121,15 @@ struct Candidate {
         guard let parsed = try? call.parsed(schema) else { return nil }
         return [
             parsed.storedText(normalized: false), parsed.storedText(normalized: true),
-            format == .avro ? parsed.text(format: "resolved") : nil,
+            resolvedAvro(parsed),
             format == .protobuf ? nil : StoredSchema.json(schema.text)?.description,
         ].compactMap { $0 }
+    }
+
+    /// In normal form, because Confluent compares Avro schemas regardless of the order of properties and aliases.
+    private func resolvedAvro(_ schema: (any ParsedSchema)?) -> String? {
+        guard format == .avro, let text = schema?.text(format: "resolved") else { return nil }
+        return (try? format.parse(text, imports: [], isNew: false))?.storedText(normalized: true) ?? text
     }
 
     /// Without the white space that cannot matter.

@@ -59,10 +59,9 @@ struct Registration {
         let next = (all.last?.version ?? 0) + 1
         let number = version.flatMap { $0 > 0 ? $0 : nil } ?? next
         var candidate = try Candidate(body, for: subject, call, isNew: id == nil)
-        var warnings = candidate.unenforced.map { "Validation cannot check \($0)" }
         if let id {
             try candidate.requireReferences()
-            return try add(try imported(candidate, id: id, version: number), warnings)
+            return try add(try imported(candidate, id: id, version: number), candidate.warnings)
         }
         // The successor of a schema that cannot be parsed is likely to have the same trait.
         if !call.flag("force") || live.last.map({ (try? call.parsed($0.schema)) != nil }) != false {
@@ -72,6 +71,7 @@ struct Registration {
             throw .invalidSchema("the next version of this subject is \(next), not \(number)")
         }
         candidate.inheritContract(from: live.last)
+        var warnings = candidate.warnings
         if version != nil || candidate.contract.isNumbered { candidate.number(next) }
         if call.flag("force") {
             try call.require(.configure, on: subject)

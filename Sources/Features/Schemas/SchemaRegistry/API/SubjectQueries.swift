@@ -64,8 +64,11 @@ struct SubjectQueries {
 
     func lookUp() throws(RegistryError) -> RegistryOutcome {
         let (body, versions) = (try call.body(), try existing(deleted: call.flag("deleted")))
-        let candidate = try Candidate(body, for: subject, call, isNew: false)
-        guard let found = candidate.match(among: versions) else {
+        var candidate = try Candidate(body, for: subject, call, isNew: false)
+        if let found = candidate.match(among: versions) { return try response(found, isStable: true) }
+        // Serializers send no metadata or rules, so try those that a registration would add.
+        candidate.inheritContract(from: versions.last { !$0.isDeleted })
+        guard !candidate.contract.members.isEmpty, let found = candidate.match(among: versions) else {
             try candidate.requireValid()
             throw .noSchema()
         }

@@ -78,8 +78,10 @@ struct DataContract: Sendable {
             + Self.flattened(ruleSet["enableAt"])
     }
 
-    /// Equal, except that a contract without a version matches any version.
-    func matches(_ stored: DataContract) -> Bool {
+    /// Equal, except that a contract without a version matches any version, and the stored one need not name its own.
+    func matches(_ entry: SubjectVersion) -> Bool {
+        var stored = entry.schema.contract
+        if isNumbered, !stored.isNumbered { stored = stored.numbered("\(entry.version)") }
         guard property(Self.versionProperty) == nil, let version = stored.property(Self.versionProperty)
         else {
             return hashedText.exact == stored.hashedText.exact
@@ -98,6 +100,13 @@ struct DataContract: Sendable {
         ]).map(Self.withDefaults)
         return result
     }
+
+    /// Serializers transform the serialized bytes, usually to encrypt them.
+    var encodesPayload: Bool {
+        ruleSet?["encodingRules"]?.items.contains { $0["kind"]?.string == "TRANSFORM" } == true
+    }
+
+    var unenforced: [String] { encodesPayload ? ["the payload, which encoding rules transform"] : [] }
 
     var isNumbered: Bool { property(Self.versionProperty) != nil }
 

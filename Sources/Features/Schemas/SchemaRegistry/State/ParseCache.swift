@@ -54,6 +54,7 @@ package final class ParseCache: Sendable {
 
     /// What validation cannot check. Too slow for an event loop.
     package func unenforced(_ schema: StoredSchema, in state: RegistryState) -> [String] {
+        if schema.encodesPayload { return schema.contract.unenforced }
         do { return try parsed(schema, in: state).unenforced } catch { return [error.asUnenforced] }
     }
 }

@@ -1,23 +1,24 @@
 import HashTreeCollections
 import JSONValues
 package import Schemas
+import TreeUpdates
 package import Vocabulary
 
 /// What the records of `_schemas` amount to. A copy takes constant time.
 package struct RegistryState: Sendable {
     /// Ascending, and never empty.
-    private var subjects: TreeDictionary<Subject, [SubjectVersion]> = [:]
-    private var ids: TreeDictionary<SchemaID, [VersionKey]> = [:]
-    private var guids: TreeDictionary<SchemaGUID, [SchemaID]> = [:]
-    private var referrers: TreeDictionary<VersionKey, [VersionKey]> = [:]
-    private var highestIDs: TreeDictionary<ExactText, Int32> = [:]
+    private var subjects: TreeDictionary<Subject, [SubjectVersion]> = .init()
+    private var ids: TreeDictionary<SchemaID, [VersionKey]> = .init()
+    private var guids: TreeDictionary<SchemaGUID, [SchemaID]> = .init()
+    private var referrers: TreeDictionary<VersionKey, [VersionKey]> = .init()
+    private var highestIDs: TreeDictionary<ExactText, Int32> = .init()
     /// Keys as other registries have written them. Each needs its own tombstone.
-    private var spellings: TreeDictionary<RegistryRecord.Key, [[UInt8]]> = [:]
+    private var spellings: TreeDictionary<RegistryRecord.Key, [[UInt8]]> = .init()
     /// Ignored records, which must not take effect when compaction removes an earlier one.
-    private var conflicts: TreeDictionary<VersionKey, (id: Int32?, record: RegistryRecord)> = [:]
-    private(set) var deletedGUIDs: TreeDictionary<SchemaID, SchemaGUID> = [:]
-    private(set) var configs: TreeDictionary<Subject, JSON> = [:]
-    private(set) var modes: TreeDictionary<Subject, String> = [:]
+    private var conflicts: TreeDictionary<VersionKey, (id: Int32?, record: RegistryRecord)> = .init()
+    private(set) var deletedGUIDs: TreeDictionary<SchemaID, SchemaGUID> = .init()
+    private(set) var configs: TreeDictionary<Subject, JSON> = .init()
+    private(set) var modes: TreeDictionary<Subject, String> = .init()
     private(set) var contexts: TreeSet<ExactText> = ["."]
     /// The promotions and restores that have their `IDGap`.
     private(set) var takeovers: TreeSet<ExactText> = []
@@ -160,24 +161,25 @@ package struct RegistryState: Sendable {
         if record.key != key.bytes {
             let known =
                 (spellings[key] ?? []).filter { $0 != record.key } + (value == nil ? [] : [record.key])
-            spellings[key] = known.isEmpty ? nil : known
+            spellings.store(known.isEmpty ? nil : known, for: key)
         }
         switch key {
         case .schema(let place):
             guard place.version >= 0 else { throw .init("the version is negative") }
-            conflicts[place] = nil
+            if conflicts[place] != nil { conflicts.store(nil, for: place) }
             guard let value else { return remove(place) }
             // Even if the rest is unreadable, the id is taken.
             raiseHighestID(in: place.subject.context, to: value["id"]?.int32)
             do { try insert(try SubjectVersion(value, at: place, timestamp: timestamp), at: place) } catch {
-                conflicts[place] = (value["id"]?.int32, record)
+                conflicts.store((value["id"]?.int32, record), for: place)
                 throw error
             }
         case .config(let subject):
-            configs[subject] = value.map {
+            let config: JSON? = value.map {
                 .object($0.members.filter { !["subject", "offset", "ts"].contains($0.0) && $0.1 != .null })
             }
-        case .mode(let subject): modes[subject] = value?["mode"]?.string
+            configs.store(config, for: subject)
+        case .mode(let subject): modes.store(value?["mode"]?.string, for: subject)
         case .context(let scope):
             if value == nil { contexts.remove(scope.context) } else { contexts.insert(scope.context) }
         case .highestID(let scope):
@@ -186,8 +188,8 @@ package struct RegistryState: Sendable {
                 if !scope.isContext { takeovers.insert(scope.name) }
                 return
             }
-            deletedGUIDs[SchemaID(context: scope.context, number: number)] = value?["guid"]?.string.flatMap(
-                SchemaGUID.init)
+            let guid = value?["guid"]?.string.flatMap(SchemaGUID.init)
+            deletedGUIDs.store(guid, for: SchemaID(context: scope.context, number: number))
         case .deleteSubject(let subject):
             guard let last = value?["version"]?.int32, var all = subjects[subject] else { return }
             for index in all.indices where all[index].version <= last { all[index].isDeleted = true }

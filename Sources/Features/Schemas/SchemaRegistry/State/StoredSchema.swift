@@ -61,6 +61,8 @@ package final class StoredSchema: Sendable {
         self.guid = guid ?? SchemaGUID(bytes: HashFunction.md5.hash(hashed))
     }
 
+    package var encodesPayload: Bool { contract.encodesPayload }
+
     /// MD5 has collisions, so the GUID alone does not decide.
     func isSame(as other: StoredSchema) -> Bool {
         guid == other.guid && format == other.format && text.exact == other.text.exact

@@ -45,8 +45,7 @@ package struct RegistryExport {
     /// What a tag can mean. Nil for a schema that cannot be parsed, or whose rules may transform the payload.
     package func readers(of tag: SchemaTag, _ cache: ParseCache) -> [(any ParsedSchema)?] {
         uses(of: tag).compactMap { state[$0]?.schema }.map {
-            JSON.object($0.attachments)["ruleSet"]?["encodingRules"]?.items.isEmpty == false
-                ? nil : try? cache.parsed($0, in: state)
+            $0.encodesPayload ? nil : try? cache.parsed($0, in: state)
         }
     }
 

@@ -44,35 +44,25 @@ struct DescribeRestorePointsHandler: AnyBrokerHandler {
     }
 
     private static func describe(_ entry: PointCatalogue.Entry) -> Response.DescribedPoint {
-        var point = Response.DescribedPoint()
-        (point.clusterId, point.history, point.name, point.timestamp) = (
-            entry.clusterID, entry.history, entry.name, entry.time.milliseconds
-        )
-        (point.topicCount, point.remoteBytes) = (Int32(entry.topicCount), entry.remoteBytes)
-        (point.partitionsBehind, point.isExpired) = (Int32(entry.partitionsBehind), entry.isExpired)
-        (point.warnings, point.topics) = (entry.warnings, entry.topics.map(describe))
-        return point
+        .init(
+            clusterId: entry.clusterID, history: entry.history, name: entry.name,
+            timestamp: entry.time.milliseconds, topicCount: Int32(entry.topicCount),
+            remoteBytes: entry.remoteBytes, partitionsBehind: Int32(entry.partitionsBehind),
+            isExpired: entry.isExpired, warnings: entry.warnings, topics: entry.topics.map(describe))
     }
 
     private static func describe(_ stored: PointCatalogue.Topic) -> Response.PointTopic {
-        var topic = Response.PointTopic()
-        (topic.name, topic.topicId, topic.replicationFactor) = (
-            stored.name, stored.id, Int16(clamping: stored.replicationFactor)
-        )
-        topic.configs = stored.configs.map { name, value in
-            var config = Response.PointConfig()
-            (config.name, config.value) = (name, value)
-            return config
-        }
-        topic.partitions = stored.logs.map { log in
-            var partition = Response.PointPartition()
-            (partition.startOffset, partition.endOffset) = (log.start.value, log.requiredEnd.value)
-            partition.remoteBytes = log.manifest?.byteCount ?? 0
-            partition.firstSegmentTimestamp = log.manifest?.firstTime ?? -1
-            partition.newestTimestamp = log.manifest?.newestTime ?? -1
-            return partition
-        }
-        return topic
+        .init(
+            name: stored.name, topicId: stored.id,
+            replicationFactor: Int16(clamping: stored.replicationFactor),
+            configs: stored.configs.map { name, value in .init(name: name, value: value) },
+            partitions: stored.logs.map { log in
+                .init(
+                    startOffset: log.start.value, endOffset: log.requiredEnd.value,
+                    remoteBytes: log.manifest?.byteCount ?? 0,
+                    firstSegmentTimestamp: log.manifest?.firstTime ?? -1,
+                    newestTimestamp: log.manifest?.newestTime ?? -1)
+            })
     }
 }
 

@@ -36,9 +36,7 @@ final class ReadRestorePointHandler: AnyBrokerHandler {
                 (response.nextOffset, response.byteCount) = (page.next?.value ?? -1, page.byteCount)
                 (response.records, response.damage) = (page.records, page.damage)
                 response.abortedTransactions = page.aborted.map {
-                    var range = ReadRestorePointResponse.AbortedRange()
-                    (range.producerId, range.firstOffset) = ($0.producerID, $0.firstOffset.value)
-                    return range
+                    .init(producerId: $0.producerID, firstOffset: $0.firstOffset.value)
                 }
             }
             reply.send(response)

@@ -51,23 +51,16 @@ struct RestoreClusterHandler: APIHandler {
     }
 
     private static func describe(_ plan: RestorePlan) -> RestoreClusterResponse {
-        var response = RestoreClusterResponse()
-        (response.clusterId, response.history, response.timestamp) = (
-            plan.clusterID, plan.history, plan.time.milliseconds
-        )
-        (response.users, response.acls, response.quotas) = (
-            Int32(plan.counts.users), Int32(plan.counts.acls), Int32(plan.counts.quotas)
-        )
-        (response.znodes, response.warnings) = (Int64(plan.counts.znodes), plan.warnings)
-        response.topics = plan.topics.map { planned in
-            var topic = RestoreClusterResponse.RestoredTopic()
-            (topic.name, topic.partitions, topic.replicationFactor) = (
-                planned.name, planned.partitions, Int32(planned.replicationFactor)
-            )
-            (topic.remoteBytes, topic.hasRecords) = (planned.remoteBytes, planned.hasRecords)
-            return topic
-        }
-        return response
+        RestoreClusterResponse(
+            clusterId: plan.clusterID, history: plan.history, timestamp: plan.time.milliseconds,
+            topics: plan.topics.map { planned in
+                .init(
+                    name: planned.name, partitions: planned.partitions,
+                    replicationFactor: Int32(planned.replicationFactor), remoteBytes: planned.remoteBytes,
+                    hasRecords: planned.hasRecords)
+            },
+            users: Int32(plan.counts.users), acls: Int32(plan.counts.acls), quotas: Int32(plan.counts.quotas),
+            znodes: Int64(plan.counts.znodes), warnings: plan.warnings)
     }
 }
 

@@ -1,5 +1,7 @@
 import BrokerRuntime
+import CommitLog
 package import Metadata
+import Partitions
 import Ports
 import RemoteLog
 import RemoteReads
@@ -129,26 +131,73 @@ package struct BucketOwnership {
         }
     }
 
-    /// A restored partition finds its original's segments only through its own manifest, once it has written one.
     private func reset(_ marker: UInt64, force: Bool) {
+        let losses =
+            force
+            ? [] : [lossOfRestoredRecords, lossOfReplicatedRecords, lossWithoutLeader].compactMap { $0 }
+        guard losses.isEmpty else {
+            return completion(MetadataError(.policyViolation, losses.joined(separator: " ")))
+        }
+        if isDryRun || loop.image.remote.schedule.marker != nil { return submit(.resetStore(marker)) }
+        // A reset names the marker that it replaces.
+        controller.submit(.remote(.markStore(marker))) {
+            $0.error == nil ? submit(.resetStore(marker)) : completion($0.error)
+        }
+    }
+
+    /// After a reset, every replica deletes the records before its leader's local log.
+    private var lossOfReplicatedRecords: String? {
+        let image = loop.image
+        let cases = image.remote.uploadedPartitions.compactMap { key -> String? in
+            guard let partition = loop.schedule.partition(key), let start = partition.reader?.startOffset,
+                let log = image.remote[key], let manifest = log.manifest, let state = image.partitions[key],
+                image.remote.source(manifest.name.history)?.url == nil, partition.tier.evictedCount > 0
+            else { return nil }
+            if partition.tier.evictedCount > start - log.start {
+                return "\(partition.id) on broker \(loop.nodeID)"
+            }
+            guard partition.isLed, start > log.restoredEnd else { return nil }
+            return state.replicas.first { !state.isr.contains($0) }.map {
+                "possibly \(partition.id) on broker \($0), which is out of sync"
+            }
+        }
+        if cases.isEmpty { return nil }
+        return
+            "A reset would delete older records that a follower has and its leader lacks: \(Self.list(cases)). Make that replica the leader with 'topic reassign' and 'topic elect', or add --force."
+    }
+
+    /// Followers can compare their logs only with a leader that serves them.
+    private var lossWithoutLeader: String? {
+        let image = loop.image
+        let names = image.remote.uploadedPartitions.compactMap { key -> String? in
+            guard let manifest = image.remote[key]?.manifest, let state = image.partitions[key],
+                image.remote.source(manifest.name.history)?.url == nil, state.replicas.count > 1,
+                state.leader == .none || loop.schedule.partition(key)?.tier.isRestoring == true
+            else { return nil }
+            return image.topic(key.topic).map { "\($0.name)-\(key.partition)" }
+        }
+        if names.isEmpty { return nil }
+        return
+            "A reset could delete records that a replica still has, because these partitions have no leader, or one that waits for the bucket: \(Self.list(names)). Start their other replicas, and stop a waiting leader until another is elected, or add --force."
+    }
+
+    private static func list(_ items: [String]) -> String {
+        items.prefix(20).joined(separator: "; ") + (items.count > 20 ? "; and more" : "")
+    }
+
+    /// A restored partition finds its original's segments only through its own manifest, once it has written one.
+    private var lossOfRestoredRecords: String? {
         let remote = loop.image.remote
         let restored = remote.uploadedPartitions.filter { key in
             guard let log = remote[key], let manifest = log.manifest, !manifest.isBackup else { return false }
             return log.start < log.restoredEnd && remote.source(manifest.name.history)?.url == nil
         }
-        guard !force, let url = remote.sources.last(where: { $0.url != nil })?.url, !restored.isEmpty else {
-            if isDryRun || remote.schedule.marker != nil { return submit(.resetStore(marker)) }
-            // A reset names the marker that it replaces.
-            return controller.submit(.remote(.markStore(marker))) {
-                $0.error == nil ? submit(.resetStore(marker)) : completion($0.error)
-            }
+        guard let url = remote.sources.last(where: { $0.url != nil })?.url, !restored.isEmpty else {
+            return nil
         }
         let names = Set(restored.compactMap { loop.image.topic($0.topic)?.name }).sorted()
-        completion(
-            MetadataError(
-                .policyViolation,
-                "The restored records of \(names.joined(separator: ", ")) are at \(url), but their index was in the lost bucket. A reset gives them up too, and after --original-is-gone deletes them there. First copy those objects, or use 'topic restore --from' if the original's restore point is still there. Then add --force."
-            ))
+        return
+            "The restored records of \(names.joined(separator: ", ")) are at \(url), but their index was in the lost bucket. A reset gives them up too, and after --original-is-gone deletes them there. First copy those objects, or use 'topic restore --from' if the original's restore point is still there. Then add --force."
     }
 
     /// Gives up what was uploaded to a store that is lost. The leaders then upload their local logs.

@@ -58,8 +58,10 @@ package final class PointReader {
             return completion(
                 .failure(MetadataError(.invalidRequest, "That is not the name of a restore point.")))
         }
+        // Several clusters may restore a topic under the same name.
+        let cluster = loop.image.history?.id == order.history ? "" : "\(loop.image.history?.id ?? .zero)/"
         let lease = order.leaseHolder.map {
-            Lease(point: order.point, holder: UUID128(digestOf: Array($0.utf8)))
+            Lease(point: order.point, holder: UUID128(digestOf: Array((cluster + $0).utf8)))
         }
         if let lease, order.releasesLease {
             renewal = nil

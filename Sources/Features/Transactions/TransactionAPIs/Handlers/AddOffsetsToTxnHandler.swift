@@ -7,20 +7,20 @@ import Vocabulary
 
 /// AddOffsetsToTxn (25): adds a group's offsets partition to a transaction. Source: KIP-98.
 struct AddOffsetsToTxnHandler: APIHandler {
+    typealias Request = AddOffsetsToTxnRequest
+
     let loop: LoopEnvironment
     let transactions: TransactionCoordinator
 
-    static func accesses(of request: AddOffsetsToTxnRequest, version: Int16) -> [Access] {
+    static func accesses(of request: Request, version: Int16) -> [Access] {
         [Access(.write, transactionalID: request.transactionalId), Access(.read, group: request.groupId)]
     }
 
-    static func route(_ request: AddOffsetsToTxnRequest, with router: Router) -> Route<
-        AddOffsetsToTxnRequest
-    > {
+    static func route(_ request: Request, with router: Router) -> Route<Request> {
         Route(to: router.coordinator(.transaction, of: request.transactionalId), .toCoordinator)
     }
 
-    func handle(_ request: AddOffsetsToTxnRequest, _ reply: Reply<AddOffsetsToTxnResponse>) {
+    func handle(_ request: Request, _ reply: Reply<Response>) {
         guard let topic = loop.topology.topic(named: CoordinatorKind.group.topic) else {
             // No client has looked for a group coordinator yet. This one retries.
             loop.post(
@@ -29,8 +29,7 @@ struct AddOffsetsToTxnHandler: APIHandler {
                         [CoordinatorKind.group.topic], LoopCallback(on: loop.id) { _ in })))
             return reply.fail(.coordinatorNotAvailable)
         }
-        var offsets = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic()
-        offsets.name = topic.name
+        var offsets = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic(name: topic.name)
         offsets.partitions = [
             CoordinatorKind.partition(of: request.groupId, count: Int32(topic.partitions.count))
         ]
@@ -38,9 +37,7 @@ struct AddOffsetsToTxnHandler: APIHandler {
             id: request.transactionalId, producerID: request.producerId, epoch: request.producerEpoch,
             topics: [offsets])
         transactions.add(addition, request, reply) { result in
-            var response = AddOffsetsToTxnResponse()
-            response.errorCode = result.topicResults[0].resultsByPartition[0].partitionErrorCode
-            return response
+            Response(errorCode: result.topicResults[0].resultsByPartition[0].partitionErrorCode)
         }
     }
 }

@@ -30,7 +30,7 @@ struct AddPartitionsToTxnHandler: APIHandler {
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
         guard version >= 4 else { return singleForm(Addition(request).result(error)) }
-        var response = AddPartitionsToTxnResponse()
+        var response = Response()
         if error == .clusterAuthorizationFailed { response.errorCode = error.rawValue }
         response.resultsByTransaction = request.transactions.map {
             Addition($0, version: version).result(error)
@@ -46,8 +46,8 @@ struct AddPartitionsToTxnHandler: APIHandler {
             return transactions.add(addition, request, reply, response: Self.singleForm)
         }
         let runtime = transactions.runtime
-        var response = AddPartitionsToTxnResponse()
-        response.resultsByTransaction = Array(repeating: AdditionResult(), count: request.transactions.count)
+        var response = Response(
+            resultsByTransaction: Array(repeating: AdditionResult(), count: request.transactions.count))
         var dependencies: [ShardState] = []
         var pending = request.transactions.count + 1
         func partEnded(in runtime: CoordinatorRuntime<TransactionShard>) {
@@ -82,9 +82,7 @@ struct AddPartitionsToTxnHandler: APIHandler {
     }
 
     /// If one topic is denied, none is added. Clients may not add internal topics.
-    private func denial(of request: AddPartitionsToTxnRequest, _ context: RequestContext)
-        -> AddPartitionsToTxnResponse?
-    {
+    private func denial(of request: Request, _ context: RequestContext) -> Response? {
         let permissions = transactions.permissions(for: context)
         if permissions.isUnrestricted { return nil }
         var denied: Set<ExactText> = []
@@ -104,10 +102,8 @@ struct AddPartitionsToTxnHandler: APIHandler {
         return Self.singleForm(response.resultsByTransaction[0])
     }
 
-    private static func singleForm(_ result: AdditionResult) -> AddPartitionsToTxnResponse {
-        var response = AddPartitionsToTxnResponse()
-        response.resultsByTopicV3AndBelow = result.topicResults
-        return response
+    private static func singleForm(_ result: AdditionResult) -> Response {
+        Response(resultsByTopicV3AndBelow: result.topicResults)
     }
 }
 

@@ -24,9 +24,7 @@ struct DescribeTransactionsHandler: APIHandler {
     }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = DescribeTransactionsResponse()
-        response.transactionStates = request.transactionalIds.uniqued { $0 }.map { .init($0, error) }
-        return response
+        .init(transactionStates: request.transactionalIds.uniqued { $0 }.map { .init($0, error) })
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {

@@ -41,9 +41,7 @@ struct InitProducerIdHandler: APIHandler {
         let callback = LoopCallback<Int64?>(on: loop.id) { id in
             // All clients retry this code. Some take the others as fatal.
             guard let id else { return reply.fail(.coordinatorLoadInProgress) }
-            var response = InitProducerIdResponse()
-            (response.producerId, response.producerEpoch) = (id, 0)
-            reply.send(response)
+            reply.send(InitProducerIdResponse(producerId: id, producerEpoch: 0))
         }
         loop.post(.control(ProducerIDRequest.nextProducerID(callback)))
     }

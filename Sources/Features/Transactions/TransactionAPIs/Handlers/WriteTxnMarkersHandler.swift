@@ -47,23 +47,19 @@ final class WriteTxnMarkersHandler: APIHandler {
         }
         return Route(items: destinations, .toLeader(waitMs: timeoutMs)) { positions in
             part(of: request, positions.map { targets[$0] })
-        } visitResults: { (response: inout WriteTxnMarkersResponse, visit: (inout Int16) -> Void) in
+        } visitResults: { (response: inout Response, visit: (inout Int16) -> Void) in
             response.visitErrorCodes(visit)
         }
     }
 
     static func errorResponse(to request: Request, _ error: ErrorCode, version: Int16) -> Response {
-        var response = WriteTxnMarkersResponse()
+        var response = Response()
         response.markers = request.markers.map { asked in
-            var marker = WriteTxnMarkersResponse.WritableTxnMarkerResult()
-            marker.producerId = asked.producerId
+            var marker = Response.WritableTxnMarkerResult(producerId: asked.producerId)
             marker.topics = asked.topics.map { asked in
-                var topic = WriteTxnMarkersResponse.WritableTxnMarkerTopicResult()
-                topic.name = asked.name
+                var topic = Response.WritableTxnMarkerTopicResult(name: asked.name)
                 topic.partitions = asked.partitionIndexes.map { index in
-                    var result = WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult()
-                    (result.partitionIndex, result.errorCode) = (index, error.rawValue)
-                    return result
+                    .init(partitionIndex: index, errorCode: error.rawValue)
                 }
                 return topic
             }
@@ -123,7 +119,7 @@ final class WriteTxnMarkersHandler: APIHandler {
 
     /// - Returns: the error for all targets, if the partition cannot be written.
     private func append(
-        _ targets: [MarkerTarget], of request: WriteTxnMarkersRequest, to partition: Partition,
+        _ targets: [MarkerTarget], of request: Request, to partition: Partition,
         _ pending: PendingMarkers
     ) -> ErrorCode? {
         // Without enough replicas the commit wait would delay the request's other markers.
@@ -182,7 +178,7 @@ final class WriteTxnMarkersHandler: APIHandler {
         }
     }
 
-    private func batch(for marker: WriteTxnMarkersRequest.WritableTxnMarker) -> OwnedBatch {
+    private func batch(for marker: Request.WritableTxnMarker) -> OwnedBatch {
         let record = TransactionMarker(
             isCommit: marker.transactionResult, coordinatorEpoch: marker.coordinatorEpoch)
         let batch = record.batch(
@@ -192,10 +188,8 @@ final class WriteTxnMarkersHandler: APIHandler {
             transaction: .marker(record, hasOwnEpoch: marker.transactionVersion >= 2))
     }
 
-    private static func part(of request: WriteTxnMarkersRequest, _ targets: [MarkerTarget])
-        -> WriteTxnMarkersRequest
-    {
-        var part = WriteTxnMarkersRequest()
+    private static func part(of request: Request, _ targets: [MarkerTarget]) -> Request {
+        var part = Request()
         var last: MarkerTarget?
         for target in targets {
             if target.marker != last?.marker {

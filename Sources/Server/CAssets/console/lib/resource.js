@@ -96,12 +96,13 @@ export class Resource {
  * The resource at `url`. When only `params` change, the old data stays until the new data arrives.
  * @param {string} url
  * @param {{params?: import("./router.js").Params, intervalMs?: number, overdueMs?: number, owner?: string,
- *   map?: (response: any, previous: any) => any}} options `owner` separates two uses of one URL in a view.
+ *   firstParams?: import("./router.js").Params, map?: (response: any, previous: any) => any}} options
+ *   `owner` separates two uses of one URL in a view. `firstParams` are added until there is data.
  * @returns {Resource}
  */
-export function load(url, { params = {}, intervalMs = DEFAULT_INTERVAL_MS, overdueMs = 0, owner = "", map } = {}) {
+export function load(url, { params = {}, intervalMs = DEFAULT_INTERVAL_MS, overdueMs = 0, owner = "", firstParams = {}, map } = {}) {
   const resource = keep(`resource:${owner}:${url}`, () => new Resource(async (signal, self) => {
-    const response = await request("GET", self.query, { signal });
+    const response = await request("GET", withQuery(self.query, self.data ? {} : firstParams), { signal });
     return map ? map(response, self.data) : response;
   }));
   const query = withQuery(url, params);

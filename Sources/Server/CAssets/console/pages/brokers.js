@@ -11,7 +11,7 @@ import { configList } from "../ui/configs.js";
 import { dialog, isOpen, opener, toast } from "../ui/dialog.js";
 import { field, input } from "../ui/forms.js";
 import { emptyState, notFoundState, placeholder, staleNotice, whenLoaded } from "../ui/states.js";
-import { table } from "../ui/table.js";
+import { RATE_COLUMNS, RATE_FIELDS, sortOrder, table } from "../ui/table.js";
 import { tabs } from "../ui/tabs.js";
 import { trafficCharts } from "../ui/traffic.js";
 import { action, badge, card, facts, meter, muted, name, notice, pageHeader, stats } from "../ui/widgets.js";
@@ -51,7 +51,7 @@ export function brokerTable(brokers, isDetailed = false) {
   const details = [
     ["Address", (broker) => h("span.mono", null, name(address(broker))), "nowrap"],
     ["Rack", (broker) => name(broker.rack)],
-    ["Connections", (broker) => count(broker.connections), "number"],
+    ...RATE_COLUMNS,
   ];
   return table("Brokers", [
     ["Broker", ({ id }) => h("a", { href: href(["brokers", id]) }, `Broker ${id}`), "nowrap"],
@@ -69,9 +69,13 @@ export function brokerTable(brokers, isDetailed = false) {
  * @returns {Content}
  */
 export function brokersPage(cluster) {
+  const { sort, control } = sortOrder("id");
+  const rate = (broker) => broker[RATE_FIELDS[sort]] ?? -1;
   return [
     pageHeader({ title: "Brokers", subtitle: "Open a broker for its traffic, disks and configuration, or to drain it." }),
-    h("div.card", null, whenLoaded(cluster, (data) => brokerTable(data.brokers, true))),
+    h("div.card", null,
+      h("div.toolbar", null, control),
+      whenLoaded(cluster, (data) => brokerTable([...data.brokers].sort((a, b) => rate(b) - rate(a)), true))),
   ];
 }
 
@@ -115,9 +119,9 @@ function drainDialog(id) {
     return `Cordoned broker ${id}, and started ${plural(partitions, "reassignment")}.`;
   };
   return dialog({ title: `Drain broker ${id}`, confirm: "Drain broker", submit, isDestructive: true, isWide: true, canSubmit: !!plan.data },
-    h("p", null, "This cordons the broker and moves all its replicas to other brokers. All moves start at once."),
+    h("p", null, "This cordons the broker and moves all its replicas to other brokers. Up to 1,000 partitions move at once."),
     field("Rate limit (MiB/s)", input(form, "rate", { type: "number", min: 0.001, max: 2 ** 20, step: "any", placeholder: "No limit" }),
-      "Throttles each broker's replication until the drain ends."),
+      "Limits the drain's copies on each broker."),
     plan.data ? drainPlan(plan.data) : plan.error ? notice("danger", plan.error.message) : placeholder(plan));
 }
 

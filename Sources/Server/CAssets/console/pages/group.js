@@ -5,7 +5,7 @@ import { groupUrl } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { capitalized, compact, count, dateTime, duration, words } from "../lib/format.js";
 import { load } from "../lib/resource.js";
-import { chartCard } from "../ui/chart.js";
+import { LAG_CHART, chartCard, lagHistory } from "../ui/chart.js";
 import { isOpen, opener } from "../ui/dialog.js";
 import { emptyState, placeholder, staleNotice } from "../ui/states.js";
 import { pagedList, table } from "../ui/table.js";
@@ -16,20 +16,14 @@ import { groupState } from "./groups.js";
 import { assignmentList } from "./operations.js";
 
 const INTERVAL_MS = 2000;
-const HISTORY_MS = 15 * 60_000;
 
-// The broker keeps no history of lag, so the page collects it while it is open.
-function withHistory(group, previous) {
-  const time = Date.now();
-  const recent = (previous?.history ?? []).filter((point) => point.time > time - HISTORY_MS);
-  return { ...group, history: [...recent, { time, records: group.lagRecords, seconds: group.lagSeconds }] };
-}
+const sample = (group) => ({ waiting: group.lagRecords, oldestSeconds: group.lagSeconds });
 
 function lagCharts({ history }) {
-  const common = { points: history, spanMs: HISTORY_MS, gapMs: 5 * INTERVAL_MS };
+  const common = { points: history, ...LAG_CHART };
   return h("div.charts", null,
-    chartCard({ ...common, title: "Lag in records", format: compact, series: [["Unread", "records"]] }),
-    chartCard({ ...common, title: "Lag in time", format: duration, series: [["Oldest unread record", "seconds"]] }));
+    chartCard({ ...common, title: "Lag in records", format: compact, series: [["Unread", "waiting"]] }),
+    chartCard({ ...common, title: "Lag in time", format: duration, series: [["Oldest unread record", "oldestSeconds"]] }));
 }
 
 function offsetList(id) {
@@ -104,7 +98,7 @@ function rebalanceList(rebalances) {
  * @returns {import("../lib/dom.js").Content}
  */
 export function groupPage(id) {
-  const resource = load(groupUrl(id), { intervalMs: INTERVAL_MS, map: withHistory });
+  const resource = load(groupUrl(id), { intervalMs: INTERVAL_MS, ...lagHistory(sample) });
   const group = resource.data;
   const header = pageHeader({
     title: name(id),

@@ -15,11 +15,16 @@ import { brokerTable } from "./brokers.js";
 // A follower fetches several times a second.
 const SILENT_MS = 2000;
 
+function consequences(effects = []) {
+  return effects.length > 0 && h("div.effects", { role: "group", "aria-label": "Consequences" },
+    effects.map(({ message, remedy }) => h("details", null, h("summary", null, message), h("p", null, remedy))));
+}
+
 function banner(tone, title, detail, findings) {
   return h("section.banner", { class: tone, "aria-label": "Health" },
     h("div.row", { role: "status" }, icon(tone), h("h2", null, title), detail && h("span", null, detail)),
-    findings.length > 0 && h("ul.findings", null, findings.map(({ message, remedy, isNote }) =>
-      h("li", null, h("p.strong", null, isNote && [badge("Note"), " "], message), h("p", null, remedy)))));
+    findings.length > 0 && h("ul.findings", null, findings.map(({ message, remedy, isNote, effects }) =>
+      h("li", null, h("p.strong", null, isNote && [badge("Note"), " "], message), h("p", null, remedy), consequences(effects)))));
 }
 
 function health({ data, error, updatedAt }) {
@@ -28,8 +33,11 @@ function health({ data, error, updatedAt }) {
     const remedy = error.status ? error.message : "It serves this page. Check that it is running, or open another broker's console.";
     return banner("danger", title, null, [{ message: `The data below is stale since ${clock(updatedAt)}.`, remedy }]);
   }
-  const detail = data.status === "healthy" ? "All brokers are up, and all replicas are in sync." : plural(data.problems.length, "problem");
-  const findings = [...data.problems, ...data.notes.map((note) => ({ ...note, isNote: true }))];
+  const problems = data.problems
+    .map((problem, index) => ({ ...problem, effects: data.problems.filter(({ causedBy }) => causedBy === index) }))
+    .filter(({ causedBy }) => causedBy === null);
+  const detail = data.status === "healthy" ? "All brokers are up, and all replicas are in sync." : plural(problems.length, "problem");
+  const findings = [...problems, ...data.notes.map((note) => ({ ...note, isNote: true }))];
   const title = isPartlyUnavailable(data)
     ? `${plural(data.leaderlessPartitions, "partition")} ${data.leaderlessPartitions === 1 ? "is" : "are"} unavailable`
     : `The cluster is ${data.status}`;

@@ -6,7 +6,7 @@ import { h } from "../lib/dom.js";
 import { compact, count, dateTime, duration, plural } from "../lib/format.js";
 import { load } from "../lib/resource.js";
 import { href } from "../lib/router.js";
-import { chartCard } from "../ui/chart.js";
+import { LAG_CHART, chartCard, lagHistory } from "../ui/chart.js";
 import { isOpen, opener } from "../ui/dialog.js";
 import { placeholder, staleNotice } from "../ui/states.js";
 import { pagedList } from "../ui/table.js";
@@ -20,7 +20,6 @@ import { redriveDialog, resetQueueDialog } from "./queue-dialogs.js";
 /** @typedef {import("../lib/dom.js").Content} Content */
 
 const INTERVAL_MS = 2000;
-const HISTORY_MS = 15 * 60_000;
 
 const oldestSeconds = (row) => (row.oldestWaitingMs === null ? null : row.oldestWaitingMs / 1000);
 
@@ -53,23 +52,19 @@ export function queuesPage() {
   ];
 }
 
-// The broker keeps no history of the counts, so the page collects it while it is open.
-function withHistory(queue, previous) {
-  const time = Date.now();
-  const recent = (previous?.history ?? []).filter((point) => point.time > time - HISTORY_MS);
+function sample(queue) {
   const { waiting, scheduled, inFlight } = queue;
-  const oldest = waiting === 0 ? 0 : oldestSeconds(queue);
-  return { ...queue, history: [...recent, { time, waiting, scheduled, inFlight, oldest }] };
+  return { waiting, scheduled, inFlight, oldestSeconds: waiting === 0 ? 0 : oldestSeconds(queue) };
 }
 
 function charts({ history }) {
-  const common = { points: history, spanMs: HISTORY_MS, gapMs: 5 * INTERVAL_MS };
+  const common = { points: history, ...LAG_CHART };
   return h("div.charts", null,
     chartCard({
       ...common, title: "Unfinished tasks", format: compact,
       series: [["Waiting", "waiting"], ["Scheduled", "scheduled"], ["In flight", "inFlight"]],
     }),
-    chartCard({ ...common, title: "Waiting time", format: duration, series: [["Oldest waiting task", "oldest"]] }));
+    chartCard({ ...common, title: "Waiting time", format: duration, series: [["Oldest waiting task", "oldestSeconds"]] }));
 }
 
 function warnings({ waiting, members, deadLettersPending, expired }) {
@@ -105,7 +100,7 @@ function partitionList(id) {
  * @returns {Content}
  */
 export function queuePage(id) {
-  const resource = load(queueUrl(id), { intervalMs: INTERVAL_MS, map: withHistory });
+  const resource = load(queueUrl(id), { intervalMs: INTERVAL_MS, ...lagHistory(sample) });
   const queue = resource.data;
   const header = pageHeader({
     title: name(id),

@@ -3,14 +3,14 @@
 
 import { topicUrl } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { byteRate, bytes, count } from "../lib/format.js";
+import { bytes, count } from "../lib/format.js";
 import { load } from "../lib/resource.js";
 import { href, param, setParams } from "../lib/router.js";
 import { isRestricted } from "../lib/session.js";
 import { configList } from "../ui/configs.js";
 import { isOpen, opener } from "../ui/dialog.js";
 import { placeholder, staleNotice } from "../ui/states.js";
-import { pagedList } from "../ui/table.js";
+import { RATE_COLUMNS, pagedList, sortOrder } from "../ui/table.js";
 import { tabs } from "../ui/tabs.js";
 import { action, badge, meter, name, notice, pageHeader, stats } from "../ui/widgets.js";
 import { groupList } from "./groups.js";
@@ -44,11 +44,14 @@ function sizeColumns(rows) {
 }
 
 function partitionList(topic, cluster) {
+  const { sort, control } = sortOrder("partition");
   const link = ({ partition }) =>
     isRestricted() ? partition : h("a", { href: href(["topics", topic, "records"], { partition }), title: "Show the records" }, partition);
   return pagedList({
     label: "Partitions",
     url: topicUrl(topic, "/partitions"),
+    params: { sort, rates: true },
+    filters: control,
     columns: ({ items }) => [
       ["Partition", link],
       ["Leader", ({ leader }) => leaderLink(leader, cluster), "nowrap"],
@@ -58,6 +61,7 @@ function partitionList(topic, cluster) {
       ["Start offset", (row) => count(row.startOffset), "number"],
       ["End offset", (row) => count(row.endOffset), "number"],
       ...sizeColumns(items),
+      ...RATE_COLUMNS,
     ],
     key: (row) => row.partition,
     empty: ["No partitions", "The topic is being created or deleted."],
@@ -76,8 +80,7 @@ function clientList(topic) {
       ["Client id", (client) => h("span.strong", null, name(client.clientId))],
       ["Principal", (client) => name(client.principal)],
       ["Host", (client) => h("span.mono", null, name(client.host)), "nowrap"],
-      ["Produced", (client) => byteRate(client.producedBytesPerSecond), "number"],
-      ["Consumed", (client) => byteRate(client.fetchedBytesPerSecond), "number"],
+      ...RATE_COLUMNS,
       ["Last 10 s", (client) => meter(rate(client) / (rate(items[0]) || 1), "Traffic relative to the busiest client")],
     ],
     key: (client) => JSON.stringify([client.clientId, client.principal, client.host]),

@@ -1,12 +1,11 @@
 // @ts-check
 // The list of topics.
 
-import { h } from "../lib/dom.js";
 import { bytes, count } from "../lib/format.js";
-import { param, setParams } from "../lib/router.js";
+import { param } from "../lib/router.js";
 import { isOpen, opener } from "../ui/dialog.js";
-import { pagedList, toggleFilter } from "../ui/table.js";
-import { badge, name, pageHeader, segmented, topicLink } from "../ui/widgets.js";
+import { RATE_COLUMNS, pagedList, sortOrder, toggleFilter } from "../ui/table.js";
+import { badge, name, pageHeader, topicLink } from "../ui/widgets.js";
 import { createTopicDialog } from "./topic-dialogs.js";
 
 /** @typedef {import("../lib/dom.js").Content} Content */
@@ -26,21 +25,17 @@ export function topicHealth({ leaderlessPartitions, underMinIsrPartitions, under
 
 /** @returns {Content} */
 export function topicsPage() {
-  const sort = param("sort") === "size" ? "size" : "name";
+  const { sort, control } = sortOrder("name", "size");
   return [
     pageHeader({ title: "Topics", actions: opener("create", "Create topic", { icon: "plus", kind: "primary" }) }),
     pagedList({
       label: "Topics",
       url: "topics",
-      params: { sort, internal: param("internal") === "true" },
+      params: { sort, rates: true, internal: param("internal") === "true" },
       // This order takes the sizes of all partitions from every broker.
       intervalMs: sort === "size" ? SIZE_ORDER_INTERVAL_MS : undefined,
       search: "Filter topics",
-      filters: [
-        toggleFilter("Internal topics", "internal"),
-        h("span.grow"),
-        segmented("Sort order", [["name", "By name"], ["size", "By size"]], sort, (value) => setParams({ sort: value, cursor: null })),
-      ],
+      filters: [toggleFilter("Internal topics", "internal"), control],
       columns: [
         ["Name", (topic) => [topicLink(topic.name), topic.internal && [" ", badge("Internal")]], "third"],
         ["State", topicHealth],
@@ -49,6 +44,7 @@ export function topicsPage() {
         ["Cleanup", (topic) => name(topic.cleanupPolicy), "nowrap"],
         ["Records", (topic) => count(topic.records), "number"],
         ["Size", (topic) => bytes(topic.sizeBytes), "number"],
+        ...RATE_COLUMNS,
       ],
       key: (topic) => topic.name,
       empty: ["No topics", "Create a topic to produce records to it."],

@@ -149,3 +149,19 @@ export function chartCard(spec, substitute) {
     h("div", { class: `series-${index + 1}` }, h("dt", null, label), h("dd", null, spec.format(spec.points.at(-1)?.[property])))));
   return card(spec.title, null, legend, h("div.chart", null, substitute || plot(spec)));
 }
+
+/** The span and the largest gap of a lag chart. Coordinators measure every 10 s. */
+export const LAG_CHART = { spanMs: 15 * 60_000, gapMs: 25_000 };
+
+/**
+ * The options of `load` for a group or queue. Its `history` starts with the brokers' samples, and grows with each response.
+ * @param {(response: any) => object} sample
+ */
+export function lagHistory(sample) {
+  const map = (response, previous) => {
+    const time = Date.now();
+    const earlier = previous?.history ?? (response.history ?? []).map((point) => ({ ...point, time: time - point.ageMs }));
+    return { ...response, history: [...earlier.filter((point) => point.time > time - LAG_CHART.spanMs), { time, ...sample(response) }] };
+  };
+  return { firstParams: { history: true }, map };
+}

@@ -2,13 +2,13 @@
 // Tables, and lists that keep their filter and cursor in the URL.
 
 import { h } from "../lib/dom.js";
-import { count } from "../lib/format.js";
+import { byteRate, count } from "../lib/format.js";
 import { load } from "../lib/resource.js";
 import { param, setParams } from "../lib/router.js";
 import { keep } from "../lib/view.js";
 import { icon } from "./icons.js";
 import { emptyState, whenLoaded } from "./states.js";
-import { button } from "./widgets.js";
+import { button, segmented } from "./widgets.js";
 
 /**
  * @typedef {import("../lib/dom.js").Content} Content
@@ -57,6 +57,27 @@ export function table(label, columns, rows, key) {
 export function toggleFilter(label, name) {
   const onchange = (event) => setParams({ [name]: event.target.checked, cursor: null });
   return h("label.check", null, h("input", { type: "checkbox", checked: param(name) === "true", onchange }), label);
+}
+
+/** The fields of the API, by sort order. */
+export const RATE_FIELDS = { produced: "producedBytesPerSecond", consumed: "fetchedBytesPerSecond" };
+
+/** @type {Column[]} */
+export const RATE_COLUMNS = [
+  ["Produced", (row) => byteRate(row[RATE_FIELDS.produced]), "number"],
+  ["Consumed", (row) => byteRate(row[RATE_FIELDS.consumed]), "number"],
+];
+
+/**
+ * The order of a list with rates, which is kept in the URL.
+ * @param {string[]} others The orders besides the rates. The first is the default.
+ * @returns {{sort: string, control: Content}}
+ */
+export function sortOrder(...others) {
+  const orders = [...others, ...Object.keys(RATE_FIELDS)];
+  const sort = orders.includes(param("sort")) ? param("sort") : orders[0];
+  const choose = (value) => setParams({ sort: value, cursor: null });
+  return { sort, control: [h("span.grow"), segmented("Sort order", orders.map((order) => [order, `By ${order}`]), sort, choose)] };
 }
 
 function searchBox(label) {

@@ -5,7 +5,7 @@ import { request } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { byteRate, compact, milliseconds } from "../lib/format.js";
 import { Resource } from "../lib/resource.js";
-import { param, setParams, withQuery } from "../lib/router.js";
+import { href, param, setParams, withQuery } from "../lib/router.js";
 import { keep } from "../lib/view.js";
 import { chartCard } from "./chart.js";
 import { placeholder } from "./states.js";
@@ -14,6 +14,8 @@ import { badge, segmented } from "./widgets.js";
 const HISTORY_SECONDS = 300;
 // The latest seconds are read again, because a slow broker's share of them may have been missing.
 const OVERLAP_SECONDS = 4;
+// Leaders sample ten times a second, and a few samples prove nothing.
+const FOLLOWER_WAIT_MIN_MS = 1000;
 const NO_POINTS = [];
 
 function pollTraffic(broker) {
@@ -27,6 +29,16 @@ function pollTraffic(broker) {
   resource.intervalMs = 1000;
   resource.reload();
   return resource;
+}
+
+function slowestFollower(points) {
+  const totals = new Map();
+  for (const { broker, waitMs } of points.flatMap((point) => point.followerWaits)) totals.set(broker, (totals.get(broker) ?? 0) + waitMs);
+  const sum = [...totals.values()].reduce((a, b) => a + b, 0);
+  if (sum < FOLLOWER_WAIT_MIN_MS) return null;
+  const [[id, waitMs]] = [...totals].sort((a, b) => b[1] - a[1]);
+  return h("p.muted", null, "Slowest follower: ", h("a", { href: href(["brokers", id]) }, `broker ${id}`),
+    `, with ${Math.round((100 * waitMs) / sum)} % of the wait for replication.`);
 }
 
 /**
@@ -47,7 +59,7 @@ export function trafficCharts(broker) {
       missing.length > 0 && badge(`Excludes past and present traffic of broker ${missing.join(", ")}`, "warning"),
       h("span.grow"),
       segmented("Time span", [["60", "1 min"], ["300", "5 min"]], span, (value) => setParams({ span: value }))),
-    h("div.charts", { class: resource.data && resource.error && "stale" },
+    h("div.charts.pairs", { class: resource.data && resource.error && "stale" },
       chartCard({
         ...common, title: "Throughput", format: byteRate, isBinary: true, minStep: 256,
         series: [["Produced", "producedBytes"], ["Consumed", "fetchedBytes"]],
@@ -59,5 +71,10 @@ export function trafficCharts(broker) {
       chartCard({
         ...common, title: "Produce latency", format: milliseconds, minStep: 0.1,
         series: [["p50", "latencyP50Ms"], ["p99", "latencyP99Ms"]],
-      }, substitute)));
+      }, substitute),
+      chartCard({
+        ...common, title: "Mean time by phase", format: milliseconds, minStep: 0.1,
+        series: [["Queue", "queueMs"], ["Fsync", "fsyncMs"], ["Replication", "replicationMs"], ["Throttle", "throttleMs"]],
+      }, substitute)),
+    slowestFollower(common.points.slice(-Number(span))));
 }

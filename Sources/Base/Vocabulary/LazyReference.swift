@@ -1,0 +1,30 @@
+import Synchronization
+
+/// Like `AtomicLazyReference`, whose loads are not specialized and take 770 instructions each.
+package struct LazyReference<Instance: AnyObject & Sendable>: ~Copyable, Sendable {
+    private let address: Atomic<UInt> = Atomic(0)
+
+    package init() {}
+
+    deinit { Self.instance(at: address.load(ordering: .acquiring))?.release() }
+
+    package func load() -> Instance? {
+        Self.instance(at: address.load(ordering: .acquiring))?.takeUnretainedValue()
+    }
+
+    /// - Returns: the instance that was stored first.
+    package func storeIfNil(_ instance: Instance) -> Instance {
+        let new = Unmanaged.passRetained(instance)
+        let old = address.compareExchange(
+            expected: 0, desired: UInt(bitPattern: new.toOpaque()), ordering: .acquiringAndReleasing
+        ).original
+        guard let first = Self.instance(at: old) else { return instance }
+        new.release()
+        return first.takeUnretainedValue()
+    }
+
+    private static func instance(at address: UInt) -> Unmanaged<Instance>? {
+        guard let pointer = UnsafeRawPointer(bitPattern: address) else { return nil }
+        return Unmanaged.fromOpaque(pointer)
+    }
+}

@@ -1,0 +1,133 @@
+import BrokerRuntime
+import Configuration
+import CoreProperties
+import HashTreeCollections
+import Metadata
+import Partitions
+import Requests
+import Vocabulary
+
+/// Assigns one loop's followed partitions to fetch sessions, and moves them to other loops.
+final class FollowerAssignments {
+    /// Each leader has two sessions. Replicas that catch up cause large responses and disk reads, which must
+    /// not delay the in-sync replicas that producers wait for.
+    private struct SessionKey: Hashable {
+        let leader: BrokerID
+        let isCatchingUp: Bool
+    }
+
+    private let loop: LoopEnvironment
+    private let writer: PartitionWriter
+    private let appender: FollowerAppender
+    private let streams: FollowerStreams
+    private let stalls: StallLog
+    private var sessions: [SessionKey: LeaderSession] = [:]
+    private var assignments: [TopicIDPartition: LeaderSession] = [:]
+    /// The sessions that may have a request to send.
+    private var queued: WorkList<LeaderSession> = WorkList()
+    private lazy var limits: ReplicaFetchCall.Limits = ReplicaFetchCall.Limits(
+        bytesMax: Int32(clamping: max(1, loop.configs[ReplicationProperties.fetchResponseMaxBytes])),
+        partitionBytesMax: Int32(clamping: max(1, loop.configs[ReplicationProperties.fetchMaxBytes])))
+
+    init(
+        loop: LoopEnvironment, writer: PartitionWriter, appender: FollowerAppender, streams: FollowerStreams,
+        stalls: StallLog
+    ) {
+        self.loop = loop
+        self.writer = writer
+        self.appender = appender
+        self.streams = streams
+        self.stalls = stalls
+    }
+
+    var isEmpty: Bool { assignments.isEmpty }
+    var hasQueued: Bool { !queued.isEmpty }
+
+    subscript(key: TopicIDPartition) -> LeaderSession? { assignments[key] }
+
+    func takeQueued() -> [LeaderSession] { queued.take() }
+
+    func enqueue(_ session: LeaderSession) {
+        if session.isQueued { return }
+        session.isQueued = true
+        queued.append(session)
+    }
+
+    func adopt(_ partition: Partition) {
+        guard partition.fetcherLoop == loop.id, assignments[partition.key] == nil,
+            let position = partition.position()
+        else { return }
+        add(
+            partition, leaderEpoch: position.leaderEpoch,
+            to: SessionKey(leader: position.leader, isCatchingUp: !isInSync(partition)))
+    }
+
+    /// Gives another loop all partitions, or half of the active ones. Those with work in the background stay.
+    /// - Returns: whether there were any.
+    func move(all: Bool, to target: LoopID) -> Bool {
+        var movable: [(partition: Partition, session: LeaderSession)] = []
+        for session in sessions.values {
+            for copy in session.copies.values where all || copy.isActive {
+                if !copy.isHeld || streams[copy.partition] != nil,
+                    appender.queuedEnd(of: copy.partition) == nil
+                {
+                    movable.append((copy.partition, session))
+                }
+            }
+        }
+        // A leader's partitions stay together where possible, and share a stream.
+        movable.sort { ($0.session.leader, $0.partition.key) < ($1.session.leader, $1.partition.key) }
+        let moved = movable.suffix(all ? movable.count : movable.count / 2)
+        for (partition, session) in moved {
+            remove(partition.key)
+            session.afterRequestsInFlight { [unowned self] in
+                guard assignments[partition.key] == nil, partition.fetcherLoop == loop.id else { return }
+                partition.fetcherLoop = target
+                loop.post(Mail(FollowerTask.adopt(partition), to: target))
+            }
+        }
+        return !moved.isEmpty
+    }
+
+    private func add(_ partition: Partition, leaderEpoch: LeaderEpoch, to key: SessionKey) {
+        let session =
+            sessions[key] ?? LeaderSession(leader: key.leader, catchesUp: key.isCatchingUp, limits: limits)
+        if sessions[key] == nil {
+            session.isWriting = { [unowned appender] in appender.queuedEnd(of: $0) != nil }
+        }
+        (sessions[key], assignments[partition.key]) = (session, session)
+        session.add(partition, leaderEpoch: leaderEpoch)
+        enqueue(session)
+    }
+
+    func remove(_ key: TopicIDPartition) {
+        guard let session = assignments.removeValue(forKey: key) else { return }
+        if let partition = session.copies[key]?.partition { streams.remove(partition) }
+        session.remove(key)
+        stalls.clear(.partition(key))
+        enqueue(session)
+    }
+
+    /// A replica that catches up does not fsync. It can join the ISR only once its log is durable.
+    func promoteIfCaughtUp(_ key: TopicIDPartition, _ session: LeaderSession) {
+        guard session.catchesUp, let replica = session.copies[key], replica.hasCaughtUp, !replica.isHeld
+        else { return }
+        remove(key)
+        add(
+            replica.partition, leaderEpoch: replica.leaderEpoch,
+            to: SessionKey(leader: session.leader, isCatchingUp: false))
+        writer.requestSync(of: replica.partition)
+    }
+
+    func isInSync(_ partition: Partition) -> Bool {
+        loop.topology.image.partitions[partition.key]?.isr.contains(loop.nodeID) ?? false
+    }
+
+    /// KIP-73.
+    func isThrottled(_ partition: Partition) -> Bool {
+        guard loop.broker.throttles.follower.isLimited, let topic = loop.topology.topic(id: partition.topicID)
+        else { return false }
+        return topic.config.throttledFollowers.contains(partition.id.partition, on: loop.nodeID)
+            && !isInSync(partition)
+    }
+}

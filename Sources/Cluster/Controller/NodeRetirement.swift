@@ -1,0 +1,46 @@
+import HashTreeCollections
+import Metadata
+import Vocabulary
+
+/// Removes the state of unregistered nodes, so that a new node with the same id inherits nothing.
+///
+/// A storage epoch does not name its node, so the owner is noted of each directory that no registration lists.
+struct NodeRetirement {
+    let image: ClusterImage
+
+    /// The records that go with a node's unregistration.
+    func retire(_ node: BrokerRegistration) -> [MetadataRecord] {
+        let resource = ConfigResource.broker(node.id)
+        return image.config(resource).keys.sorted().map { .configRemoved(resource, name: $0) }
+            + noteDirectories(of: node)
+    }
+
+    /// Call before a registration is replaced or removed.
+    /// - Parameter listed: the directories that it will still have.
+    func noteDirectories(of node: BrokerRegistration, except listed: [UUID128] = []) -> [MetadataRecord] {
+        // The epoch identifies a separate `metadata.log.dir` too, unless another node has advanced to the same one.
+        let others = image.nodesByID.filter { $0.id != node.id }.flatMap { other in
+            other.directories.compactMap { image.storageEpochs[$0] } + [other.epoch]
+        }
+        let own = node.directories.compactMap { image.storageEpochs[$0] } + [node.epoch]
+        let epochs = Set(own).subtracting(others)
+        let known = image.balancer.retired[node.id] ?? []
+        let new = image.storageEpochs.filter {
+            epochs.contains($0.value) || node.directories.contains($0.key)
+        }.keys.filter {
+            !listed.contains($0) && !known.contains($0)
+        }
+        guard image.metadataVersion >= .balancing, !new.isEmpty else { return [] }
+        return [image.balancer.record { $0.retired[node.id] = (known + new).sorted() }]
+    }
+
+    /// The caller has checked that the node has no vote.
+    func forget(_ id: BrokerID) -> [MetadataRecord] {
+        guard let directories = image.balancer.retired[id], image.node(id) == nil,
+            !image.partitions.contains(where: { $0.value.replicas.contains(id) })
+        else { return [] }
+        let unused = Set(directories).subtracting(image.nodesByID.flatMap(\.directories)).sorted()
+        return unused.map { .storageEpochRemoved(directory: $0) }
+            + [image.balancer.record { $0.retired[id] = nil }]
+    }
+}

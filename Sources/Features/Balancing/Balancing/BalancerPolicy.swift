@@ -1,0 +1,88 @@
+package import BalancePlanner
+import Configuration
+import HashTreeCollections
+package import Metadata
+package import Vocabulary
+
+/// Decides what the balancer may do, from the mode and the state of the brokers.
+package struct BalancerPolicy: Sendable {
+    private let configs: EffectiveConfigs
+    private let stopped: Set<BrokerID>
+    /// The brokers that have been away for `balancer.broker.timeout.ms`.
+    package let lost: Set<BrokerID>
+    package let isStoreLost: Bool
+
+    /// - Parameter awayMs: of the registered brokers that are not running.
+    package init(_ configs: EffectiveConfigs, awayMs: [BrokerID: Int64], isStoreLost: Bool = false) {
+        (self.configs, self.isStoreLost) = (configs, isStoreLost)
+        stopped = Set(awayMs.keys)
+        lost = Set(awayMs.filter { $0.value >= configs[BalancerProperties.brokerTimeoutMs] }.keys)
+    }
+
+    package var image: ClusterImage { configs.image }
+    package var mode: String { ConfigDefinition.trimmed(configs[BalancerProperties.mode]) }
+
+    /// Why nothing may move without a command, whatever the mode.
+    package var pause: (reason: String, remedy: String)? {
+        let isUpgrading = image.nodesByID.flatMap(\.features).contains {
+            $0.name == MetadataVersion.feature && $0.max > image.metadataVersion.rawValue
+        }
+        if isUpgrading {
+            return (
+                "an upgrade is not finalized",
+                "Run 'needletail cluster upgrade --finalize' when it is complete."
+            )
+        }
+        guard stopped.count > 1, stopped.count * 3 >= image.brokers.count else { return nil }
+        return (
+            "\(stopped.count) of \(image.brokers.count) brokers are away, which suggests a network fault",
+            "Bring them back, or drain and unregister those that are permanently gone."
+        )
+    }
+
+    /// Nil while nothing may move without a command.
+    package var automaticIntent: BalanceIntent? {
+        guard mode != "off", pause == nil else { return nil }
+        return BalanceIntent(
+            .automatic, bytesPerSecond: configs[BalancerProperties.bytesPerSecond],
+            parallel: configs[BalancerProperties.parallel])
+    }
+
+    package func scope(of task: BalanceTask) -> PlanScope {
+        var scope = PlanScope(task)
+        scope.diskMaxPercent = configs[BalancerProperties.diskMaxPercent]
+        scope.excluded = Set(image.demotions.filter(\.value.impairsService).keys)
+        // Load that is evened out around an absent broker would have to move back.
+        let isSettled = stopped == lost && scope.excluded.isEmpty
+        for intent in image.balancer.intents where intent.isRunning {
+            if case .drain(let id) = intent.task { scope.excluded.insert(id) }
+        }
+        guard task == .automatic else { return scope }
+        scope.leaving = lost
+        if mode != "full" || !isSettled { scope.lastGoal = .diskCapacity }
+        return scope
+    }
+
+    /// Replicas of a tiered partition start at different offsets. While the bucket lacks its records, a move or a new
+    /// leader could delete the only copy of the oldest.
+    package func awaitsBucket(_ partition: ClusterModel.Partition) -> Bool {
+        guard let topic = image.topic(named: partition.name.topic),
+            let log = image.remote[TopicIDPartition(topic: topic.id, partition: partition.name.partition)],
+            partition.replicas.count > 1, image.isTiered(topic.name)
+        else { return false }
+        if let manifest = log.manifest { return isStoreLost && !manifest.isBackup }
+        // After a reset, the first complete restore point ends the wait.
+        let schedule = image.remote.schedule
+        return partition.bytes > 0 && !topic.isInternal
+            && (schedule.problem != nil || schedule.partial != nil)
+    }
+
+    /// Whether the move waits for a replica that will not fill.
+    package func isHopeless(_ move: ReplicaMove, _ state: PartitionState) -> Bool {
+        state.adding.contains { id in
+            guard move.to.contains(id), !state.isr.contains(id) else { return false }
+            guard let broker = image.brokers[id], let directory = state.directory(on: id) else { return true }
+            return lost.contains(id) || broker.fullDirectories.contains(directory) || !broker.has(directory)
+        }
+    }
+}

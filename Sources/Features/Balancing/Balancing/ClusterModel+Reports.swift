@@ -1,0 +1,75 @@
+package import BalancePlanner
+import Configuration
+import HashTreeCollections
+package import Messages
+package import Metadata
+package import Vocabulary
+
+extension ClusterModel {
+    /// Without sizes, traffic and directories, which `add` supplies.
+    package init(_ image: ClusterImage) {
+        let brokers = image.brokersByID.map { Broker(id: $0.id, rack: $0.rack, isRunning: $0.isActive) }
+        self.init(brokers: brokers, partitions: [])
+        for topic in image.topicsByName {
+            let isPinned = BalancerProperties.pinned.value(
+                from: image.config(.topic(topic.name))[BalancerProperties.pinned.name])
+            for (index, state) in image.partitions(of: topic).enumerated() {
+                var partition = Partition(
+                    TopicPartition(topic: topic.name, partition: Int32(index)), replicas: state.targetReplicas
+                )
+                partition.isMoving = state.isMoving
+                (partition.removing, partition.hasLeader, partition.isPinned) = (
+                    state.removing, state.leader != .none, isPinned
+                )
+                partitions.append(partition)
+            }
+        }
+    }
+
+    package init(_ image: ClusterImage, _ reports: [BrokerID: DescribeLoadResponse]) {
+        self.init(image)
+        add(reports)
+        // A replica that is moving between directories is still reported in the old one.
+        begin(image.balancer.moves.filter { image.partition($0.partition)?.targetReplicas == $0.to })
+    }
+
+    /// A broker without a report gets no replicas. Each topic's partitions must be in order, without gaps.
+    package mutating func add(_ reports: [BrokerID: DescribeLoadResponse]) {
+        var ranges: [ExactText: Range<Int>] = [:]
+        var end = partitions.count
+        for index in partitions.indices.reversed() where partitions[index].name.partition == 0 {
+            (ranges[partitions[index].name.topic.exact], end) = (index..<end, index)
+        }
+        for (index, broker) in brokers.enumerated() {
+            guard let report = reports[broker.id] else { continue }
+            for (number, reported) in report.directories.enumerated() {
+                let stored = reported.topics.reduce(0) {
+                    $0 + add($1, at: ranges[$1.name.exact] ?? 0..<0, on: broker.id, number)
+                }
+                let capacity = max(0, stored + min(reported.usableBytes, .max / 2) - report.minFreeBytes)
+                var directory = Directory(
+                    path: reported.path, capacity: reported.usableBytes < 0 ? nil : capacity)
+                (directory.storedBytes, directory.reserve, directory.isCordoned) = (
+                    stored, report.reservedBytes, reported.isCordoned
+                )
+                brokers[index].directories.append(directory)
+            }
+        }
+    }
+
+    /// - Returns: the bytes of the replicas that the model knows.
+    private mutating func add(
+        _ topic: DescribeLoadResponse.TopicLoad, at range: Range<Int>, on broker: BrokerID, _ directory: Int
+    ) -> Int64 {
+        var bytes: Int64 = 0
+        for load in topic.partitions {
+            guard case let index = range.lowerBound + Int(load.index), range.contains(index) else { continue }
+            bytes += load.bytes
+            partitions[index].bytes = max(partitions[index].bytes, load.bytes)
+            partitions[index].bytesPerSecond = max(partitions[index].bytesPerSecond, load.bytesPerSecond)
+            if load.isTiered, !TopicName.isInternal(topic.name) { partitions[index].isTiered = true }
+            partitions[index][directoryOn: broker] = directory
+        }
+        return bytes
+    }
+}

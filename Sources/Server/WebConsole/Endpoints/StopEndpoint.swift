@@ -1,0 +1,41 @@
+import Admin
+import BrokerRuntime
+import ClientRuntime
+import JSONValues
+import Messages
+import Server
+import Vocabulary
+
+/// The check of `needletail cluster can-stop`.
+struct StopEndpoint {
+    let call: APICall
+
+    func json() throws -> JSON {
+        let words = (call.text("nodes") ?? "").split(separator: ",", omittingEmptySubsequences: false)
+        let parsed = words.compactMap { Int32($0) }
+        guard parsed.count == words.count else {
+            throw APIError.invalid("nodes must be a comma-separated list of node ids.")
+        }
+        let (ids, own) = (Set(parsed), call.host.broker.config.nodeID.value)
+        let start: Instant = call.admin.currentTime
+        var facts = try ClusterReport(call, includesBalance: false).facts
+        facts.quorum = try StopCheck.quorum(confirmedSince: start, through: call.admin) {
+            let pending = call.kafka.send(
+                AdminRequests.describeQuorum(), timeoutMs: KafkaSession.detailTimeoutMs)
+            return ClusterReport.quorum(in: try pending.responseInTime())
+        }
+        if facts.quorum != nil,
+            facts.faults.contains(where: { $0.nodeId == own && $0.cause == "stale_metadata" })
+        {
+            throw APIError(503, "NOT_READY", "This broker's metadata is stale. Ask another broker.")
+        }
+        facts.topics =
+            ClusterIndex.summarize(call.image, including: Set(ids.map { BrokerID($0) })).notableTopics
+        for topic in facts.topics.keys { facts.minInSync[topic] = call.minInSyncReplicas(of: topic) }
+        let check = StopCheck(facts, acceptsUnavoidable: call.parameters["acceptUnavoidable"]?.isTrue == true)
+        if let id = check.unknownNode(among: ids) {
+            throw APIError(404, "NOT_FOUND", "The cluster has no node \(id).")
+        }
+        return StopCheck.json(of: check.obstacles(toStopping: ids))
+    }
+}

@@ -1,0 +1,47 @@
+"""Leaders stream to in-sync followers, and clients move between loops, without a lost or reordered record."""
+
+import pytest
+from confluent_kafka import Producer
+
+from broker import eventually
+from cluster import metric
+
+
+def test_followers_return_to_the_stream_after_a_trim_and_a_failover(new_cluster):
+    cluster, written = new_cluster(3).start(), []
+    cluster.create("t", [[1, 2, 3]])
+
+    def wait_until_streamed():
+        def streamed():
+            return sum(metric(server, "broker_streamed_bytes_total") for server in cluster.running)
+
+        def is_streamed():
+            written.append(b"%d" % len(written))
+            cluster.write("t", {0: written[-1:]})
+            return streamed() > before + 500
+
+        before = streamed()
+        eventually(is_streamed, 60)
+
+    wait_until_streamed()
+    cluster.tool("topic", "trim", "t", "--partition", 0, "--before", 1, "--yes")
+    wait_until_streamed()
+    cluster.crash(cluster.servers[0])
+    wait_until_streamed()
+    assert cluster.values("t") == {0: written[1:]}
+
+
+@pytest.mark.parametrize("acks", [0, -1])
+def test_pipelined_requests_keep_their_order_when_their_connection_moves(new_cluster, acks):
+    cluster = new_cluster(1, {"num.network.threads": 7}).start()
+    cluster.create("t", [[1]] * 3)
+    values = [b"%d" % n + b"." * (100_000 if n % 3 else 10) for n in range(40)]
+    settings = {"batch.num.messages": 1, "retries": 0, "enable.idempotence": False, "acks": acks}
+    # They stay open: closing a socket before a metadata response resets it, and discards what acks=0 has buffered.
+    producers = [Producer(cluster.client_config(settings)) for _ in range(3)]
+    for partition, producer in enumerate(producers):
+        for value in values:
+            producer.produce("t", value, partition=partition)
+        assert producer.flush(30) == 0
+    eventually(lambda: metric(cluster.servers[0], "broker_connections_moved_total") > 0)
+    eventually(lambda: cluster.values("t") == dict.fromkeys(range(3), values))

@@ -1,0 +1,1 @@
+"""One module per subject. `runner.experiment` explains how to add an experiment."""

@@ -1,0 +1,147 @@
+"""Experiments whose load comes from librdkafka or from the Swift library."""
+
+import itertools
+import multiprocessing
+import os
+import time
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from functools import partial
+from statistics import median
+from typing import Any
+
+from runner import librdkafka, machine
+from runner.experiment import experiment, pairs
+from runner.experiments.groups import commit_offsets
+from runner.experiments.shapes import warm_clusters
+from runner.launcher import Side
+from runner.librdkafka import PARTITIONS, Sender
+from runner.run import Run, Unavailable
+from runner.scenario import figures_of
+from runner.table import INTERVAL_SAMPLES_MIN, KAFKA, Figures, latencies
+from runner.target import Target
+
+
+def fetch(target: Target, seconds: float) -> Figures:
+    count, settings = int(50_000 * min(seconds, 2)) + 1, {"max.partition.fetch.bytes": 16384}
+    with target.topic(PARTITIONS, {"write.caching": "true"}) as topic:
+        target.bench(f"produce --topic={topic} --batch-bytes=16KiB --records={count}")
+        return target.cost("record", lambda: librdkafka.read(target, topic, PARTITIONS, count, settings, seconds))
+
+
+def znodes(operation: str, target: Target, seconds: float) -> Figures:
+    return figures_of(target.bench(f"znode {operation} --clients=16 --duration={seconds}s"))
+
+
+WORKLOADS: dict[str, Callable[[Target, float], Figures]] = {
+    "produce": librdkafka.produce, "cached": partial(librdkafka.produce, size=100, caching=True), "fetch": fetch,
+    "commit": partial(commit_offsets, clients=16), "set": partial(znodes, "set"), "get": partial(znodes, "get"),
+}
+
+
+@experiment(3, {"brokers": [1], "seconds": 0.02}, workloads=WORKLOADS)
+def regression(run: Run, workloads: Sequence[str] = tuple(WORKLOADS), brokers: Sequence[int] = (1, 3),
+               clusters: int = 1, rounds: int = 5, seconds: float = 2) -> None:
+    """Checks a change for a slowdown against `--baseline`: produce, fetch, offset commits and znodes.
+    Two clusters of one binary can differ by a few percent. With `--clusters 6` or more, each pair of clusters counts
+    once, with its median, and a ratio has its 95% confidence interval in place of its range.
+    """
+    if has_intervals := clusters >= INTERVAL_SAMPLES_MIN:
+        run.table.use_confidence_intervals()
+    for count, number in itertools.product(brokers, range(clusters)):
+        found: dict[tuple[str, str], list[Figures]] = defaultdict(list)
+        with ExitStack() as stack:
+            targets = [stack.enter_context(run.start(count, side)) for side in run.sides()[:: -1 if number % 2 else 1]]
+            for name in workloads:
+                for target in run.alternate(targets, rounds):
+                    found[name, target.name].append(WORKLOADS[name](target, seconds))
+        for (name, side_name), samples in found.items():
+            medians = {figure: median(sample[figure] for sample in samples) for figure in samples[0]}
+            for figures in [medians] if has_intervals else samples:
+                run.table.add(f"{name}, {count} broker{'s' * (count > 1)}", figures, side_name)
+
+
+def flood(settings: dict[str, Any], topic: str, size: int, seconds: float) -> tuple[int, float, list[float]]:
+    """The count, the elapsed seconds, and a sample of the latencies. Timing every record would limit the rate."""
+    sender, value, began, count = Sender(settings, topic), os.urandom(size), time.monotonic(), 0
+    for _ in machine.during(seconds):
+        for index in range(16):
+            sender.send(value, due=None if index else time.monotonic())
+        count += 16
+        sender.poll()
+    waits = [wait for _, wait in sender.flush()]
+    return count, time.monotonic() - began, waits
+
+
+@experiment(2, {"partitions": [1], "processes": 1, "seconds": 0.01})
+def producers(run: Run, a: str = "", b: str = "", a_pid: int = 0, b_pid: int = 0,
+              partitions: Sequence[int] = (1, 6, 30), processes: int = 2, size: int = 1024, seconds: float = 5,
+              rounds: int = 2, producer_property: Sequence[str] = ()) -> None:
+    """Idempotent librdkafka producers at the maximum rate, one per process. `--a` and `--b` name running brokers."""
+    targets = [run.attach(*side) for side in (("a", a, a_pid), ("b", b, b_pid)) if side[1]]
+    targets = targets or [run.start(1, side) for side in run.sides(KAFKA)]
+    pool = run.enter_context(multiprocessing.get_context("spawn").Pool(processes))
+    for count in partitions:
+        for target in run.alternate(targets, rounds):
+            with librdkafka.plain_topic(target, count, 1) as topic:
+                cpu, job = target.cpu_seconds(), (target.settings | pairs(producer_property), topic, size, seconds)
+                results = pool.starmap(flood, [job] * processes, chunksize=1)
+                cpu = (target.cpu_seconds() - cpu) / sum(result[0] for result in results)
+            figures = {"MB/s": sum(sent * size / took / 1e6 for sent, took, _ in results)}
+            figures |= latencies([wait for result in results for wait in result[2]])
+            run.table.add(f"{count} partitions", figures | ({"CPU µs/record": cpu * 1e6} if cpu else {}), target.name)
+
+
+@experiment(5)
+def keyed_latency(run: Run, rounds: int = 3, rate: int = 2000, seconds: float = 10) -> None:
+    """The keyed shape with librdkafka, while a bare loop fsyncs on the same disk."""
+    targets, pool = warm_clusters(run, run.pick(3, 1)), run.enter_context(ThreadPoolExecutor(1))
+    for target in targets:
+        target.create("keyed", run.pick(100, PARTITIONS))
+        target.bench("produce --topic=keyed --like-client --in-flight=1 --keys=1000 --records=2000")
+    for target in run.alternate(targets, rounds):
+        with librdkafka.paced(target.settings, "keyed", rate, producers=run.pick(50, 2), keys=1000) as waits:
+            time.sleep(run.pick(2, 0))
+            began, probe = run.pick(time.monotonic(), 0), pool.submit(machine.fsync_loop, run.directory, seconds, 0.01)
+            figures = {"CPU µs/record": target.cpu_percent(probe.result) * 1e4 / rate}
+        figures |= latencies([wait for due, wait in waits if due >= began])
+        run.table.add("keyed", figures | {"bare fsync p99 ms": probe.result()["p99 ms"]}, target.name)
+
+
+@experiment(7)
+def swift_library(run: Run, library_check: str = "", rounds: int = 3) -> None:
+    """The Swift library beside librdkafka, with one broker whose data is in memory.
+    Both clients use idempotence and verify checksums. CPU is the client's.
+    """
+    program = os.path.abspath(library_check or run.options.needletail.with_name("library-check"))
+    if not os.access(program, os.X_OK):
+        raise Unavailable("run `swift build -c release --product library-check`, and pass --library-check")
+    clients = {"Swift": program, "librdkafka": librdkafka.native_client(run)}
+    target = run.start(in_memory=True)
+    for size, count in run.pick([(100, 10_000_000), (1024, 3_000_000)], [(100, 100)]):
+        for name in run.alternate(list(clients), rounds):
+            with target.topic(PARTITIONS) as topic:
+                for work in "produce", "consume":
+                    words = [clients[name], f"bench-{work}", target.bootstrap, topic, count, size]
+                    seconds, cpu, _ = machine.command_cost(*words)
+                    figures = {"MB/s": count * size / 1e6 / seconds, "CPU µs/record": cpu / count * 1e6}
+                    run.table.add(f"{work}, {size} B", figures, name)
+
+
+@experiment(2, {"records": 100})
+def mirror(run: Run, records: int = 500_000, rounds: int = 3) -> None:
+    """`needletail mirror --once` from one broker to another, with 1 KiB records in 6 partitions."""
+    source = run.start(1, Side(KAFKA, run.kafka) if run.options.kafka else None)
+    target, value = run.start(), os.urandom(1024)
+    for case, size in run.cases(("16 KiB batches", 16 << 10), ("one record per batch", 1224)):
+        with source.topic(PARTITIONS) as topic:
+            sender = Sender(source.settings | {"batch.size": size, "enable.idempotence": False}, topic)
+            gigabytes = sender.send_all((value, None, index % PARTITIONS) for index in range(records)) * 1024 / 1e9
+            for _ in run.alternate([target], rounds):
+                command = target.command(f"mirror --from {source.bootstrap} --topic {topic} --once")
+                seconds, cpu = machine.command_cost(*command)[:2]
+                figures = {"MB/s": 1000 * gigabytes / seconds, "mirror CPU s/GB": cpu / gigabytes}
+                run.table.add(f"{case}, from {source.name}", figures)
+                target.tool(f"topic delete {topic}")

@@ -1,0 +1,178 @@
+"""Tiered storage. The bucket is in memory, because a real store does not share the brokers' disk."""
+
+import random
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import object_store
+import tiering
+from broker import eventually
+from cluster import Cluster, metric, write_snapshot
+from object_store import Bucket
+from runner import librdkafka
+from runner.experiment import experiment
+from runner.machine import timed
+from runner.run import Run, Unavailable
+from runner.target import Target
+from wire import Connection, batch
+
+KEPT = {"remote.storage.enable": "true"}
+EVICTED = KEPT | {"local.retention.bytes": "0", "file.delete.delay.ms": "0"}
+RECORDS_PER_GB = 10**9 // 1024
+
+
+def properties(run: Run, url: str) -> dict[str, Any]:
+    usual = {"remote.log.storage.system.enable": "true", "remote.storage.url": url,
+             "remote.log.manager.task.interval.ms": 1000, "log.retention.check.interval.ms": 1000}
+    return run.pick(usual, tiering.properties(url))
+
+
+def on_s3(run: Run, brokers: int, delay_ms: float) -> tuple[Target, Bucket]:
+    """Requests through the returned bucket are delayed too."""
+    if not object_store.program():
+        raise Unavailable("install MinIO, or micromamba")
+    bucket = run.enter_context(object_store.s3_server(run.new_directory(in_memory=True)))
+    proxy = run.enter_context(object_store.fault_proxy(bucket, delay_ms / 1000))
+    cluster = Cluster(run.new_directory(), brokers)
+    for server in cluster.servers:
+        server.prefix = ["env", *(f"{name}={value}" for name, value in bucket.environment(proxy).items())]
+    return run.start(cluster, properties=properties(run, bucket.url("bench"))), Bucket(proxy.port)
+
+
+def fill(run: Run, target: Target, topic: str, gigabytes: float, partitions: int = 1, batch_kib: int = 128) -> int:
+    """Returns the number of records. Unless the topic is named plain, they end up only in the bucket."""
+    records = run.pick(int(gigabytes * RECORDS_PER_GB), 500)
+    target.cluster.create(topic, [[1]] * partitions, {} if topic == "plain" else EVICTED)
+    target.bench(f"produce --topic={topic} --record-size=1024 --batch-bytes={batch_kib}KiB --records={records}")
+    if topic != "plain":
+        time.sleep(run.pick(2, 0))
+        eventually(lambda: metric(target.server, "broker_remote_upload_lag_bytes") < partitions * 9 << 20, 600, 1)
+        tiering.wait_evicted(target.cluster, topic)
+    run.settle()
+    return records
+
+
+def restart(target: Target) -> float:
+    target.cluster.stop()
+    return timed(target.cluster.start)
+
+
+@experiment(2)
+def tiered_read(run: Run, delay_ms: float = 30, rounds: int = 3) -> None:
+    """One consumer reads 1 GB from MinIO, which shares the broker's cores. Each request to MinIO is delayed."""
+    target, bucket = on_s3(run, 1, delay_ms)
+    records, pool = fill(run, target, "history", 1), run.enter_context(ThreadPoolExecutor(16))
+    keys = [key for key in bucket.list("bench/") if key.endswith(".log")]
+    for _ in range(rounds):
+        restart(target)
+        began, total = time.monotonic(), sum(pool.map(lambda key: len(bucket.get(key)), keys * 6))
+        run.table.add("16 parallel downloads", {"MB/s": total / 1e6 / (time.monotonic() - began)})
+        rate = target.bench("consume --topic=history" + run.pick(" --duration=10s", ""))["mbPerSecond"]
+        run.table.add("one consumer", {"MB/s": rate, "peak MB": target.memory_mb("VmHWM")})
+    for _ in range(run.pick(15, 1)):
+        restart(target)
+        began = time.monotonic()
+        if not tiering.fetch(target.server, {("history", 0): random.randrange(records)})[0]["records"]:
+            raise RuntimeError("a remote read returned no records")
+        run.table.add("first record at a random offset, empty cache", {"ms": 1000 * (time.monotonic() - began)})
+
+
+@experiment(3)
+def tiered_produce(run: Run, delay_ms: float = 30, rounds: int = 3) -> None:
+    """Produce latency on three brokers at a fifth of their maximum rate. Above that, MinIO saturates the cores."""
+    target, pool = on_s3(run, run.pick(3, 1), delay_ms)[0], run.enter_context(ThreadPoolExecutor(1))
+    fill(run, target, "history", 1)
+    load = ("produce --create-topic --delete-topic --topic-config=file.delete.delay.ms=0 --producers=4 --like-client "
+            + run.pick("--partitions=12 --warmup=3s --duration=12s", "--records=100"))
+    rate = max(1, int(target.bench(load)["mbPerSecond"] / 5))
+    target.tool(f"config set --cluster remote.log.manager.fetch.max.bytes.per.second={rate * 10**6}")
+    plain, tiered = "without tiering", "with uploads and a remote reader"
+    for case in run.alternate([plain, tiered], rounds):
+        reads = ["consume --topic=history" + run.pick(" --duration=15s", "")] if case == tiered else []
+        readers = pool.map(target.bench, reads)
+        result = target.bench(f"{load} --rate={rate}MB --topic-config=remote.storage.enable={case == tiered}")
+        run.table.add(case, {"MB/s": result["mbPerSecond"], "p99 ms": result["latencyMs"]["p99"],
+                             "remote reader's MB/s": sum(reader["mbPerSecond"] for reader in readers)})
+
+
+@experiment(3)
+def tiered_downloads(run: Run, delay_ms: float = 30) -> None:
+    """Bytes downloaded per byte read, as librdkafka reads a topic of four times the cache."""
+    target, _ = on_s3(run, 1, delay_ms)
+    for partitions in run.cases(1, 32, 256):
+        records = fill(run, target, topic := f"history-{partitions}", 0.512, partitions, batch_kib=16)
+        for size in run.cases(1024, 300, 16):
+            restart(target)
+            settings = {"max.partition.fetch.bytes": size << 10, "fetch.wait.max.ms": 500}
+            librdkafka.read(target, topic, partitions, records, settings)
+            ratio = metric(target.server, "broker_remote_downloaded_bytes_total") / (records * 1024)
+            run.table.add(f"partitions: {partitions}", {f"fetches of {size} KiB": ratio})
+        target.tool(f"topic delete {topic}")
+
+
+@experiment(3)
+def tiered_uploads(run: Run, delay_ms: float = 30) -> None:
+    """What a broker sends to the bucket, without the output of compaction."""
+    target, records = on_s3(run, 1, delay_ms)[0], run.pick(200_000, 100)
+    target.tool(f"config set --cluster remote.storage.upload.interval.ms={run.pick(4000, 1000)}")
+    config = KEPT | {"segment.bytes": 4 << 20, "retention.bytes": 40 << 20, "min.compaction.lag.ms": 3_600_000}
+    for policy in run.cases("compact,delete", "delete"):
+        with target.topic(1, config | {"cleanup.policy": policy}) as topic:
+            before = metric(target.server, "broker_remote_uploaded_bytes_total")
+            target.bench(f"produce --topic={topic} --record-size=1024 --records={records} --rate=10MB --keys={records}")
+            tiering.wait_restore_point(target.cluster)
+            uploaded = metric(target.server, "broker_remote_uploaded_bytes_total") - before
+        run.table.add(f"`{policy}`", {"bytes per byte produced": uploaded / (records * 1024)})
+    partitions, points, counts = run.pick(200, 2), run.pick(8, 1), []
+    target.create("slow", partitions, KEPT)
+    for _ in range(points + run.pick(3, 1)):  # The first collection lists every partition once.
+        target.cluster.write("slow", {index: [b"value"] for index in range(partitions)})
+        tiering.wait_restore_point(target.cluster)
+        counts.append(metric(target.server, "broker_remote_requests_total"))
+    cost = (counts[-1] - counts[-1 - points]) / partitions / points
+    run.table.add("slowly written partitions", {"requests per partition and restore point": cost})
+
+
+@experiment(3)
+def tiered_move(run: Run, delay_ms: float = 30) -> None:
+    """Moving a partition of 5 GB to another broker."""
+    target, _ = on_s3(run, 2, delay_ms)
+
+    def move(topic: str) -> None:
+        target.tool(f"topic reassign {topic} --replicas=2")
+        eventually(lambda: target.cluster.topics()[topic][0].replicas == [2], 600, 0.02)
+
+    for topic in "tiered", "plain":
+        fill(run, target, topic, 5)
+        run.table.add(topic, {"s": timed(move, topic)})
+
+
+@experiment(30, {"segments": 20})
+def tiered_segments(run: Run, segments: int = 1_000_000) -> None:
+    """A broker's start with many remote segments. The store is a directory, and all data is in memory."""
+    partitions, directory = 10, run.new_directory(in_memory=True)
+    count, first, cluster = max(1, segments // partitions), int(time.time() - 3600) * 1000, Cluster(directory, 1)
+    often = {"log.retention.check.interval.ms": 100, "replica.high.watermark.checkpoint.interval.ms": 100}
+    target = run.start(cluster, properties=properties(run, f"file://{directory}/bucket") | often)
+
+    def measure_start(case: str, rounds: int) -> None:
+        for _ in range(run.pick(rounds, 1)):
+            run.table.add(case, {"start, s": restart(target), "MB": target.memory_mb()})
+
+    cluster.create("t", [[1]] * partitions, EVICTED | {"segment.ms": "1"})  # Each record rolls a segment.
+    measure_start("without segments", 9)
+    with Connection(target.server.address, timeout=60) as connection:
+        for number in range(count):
+            records = batch([b"value"], timestamp=first + 2 * number)
+            if any(connection.produce("t", partition, records, acks=1)[0] for partition in range(partitions)):
+                raise RuntimeError("a record was refused")
+            while number % 100 == 0 and tiering.offset(cluster, "t", tiering.EARLIEST_LOCAL) < number - 300:
+                time.sleep(0.05)
+    tiering.wait_evicted(cluster, "t")
+    measure_start("replaying the metadata log", 1)
+    write_snapshot(target.server)
+    measure_start("from a snapshot", 9)
+    for _ in range(run.pick(10_000, 2)):
+        tiering.fetch(target.server, {("t", random.randrange(partitions)): random.randrange(count)})
+    run.table.add("10,000 random reads", {"peak MB": target.memory_mb("VmHWM")})
