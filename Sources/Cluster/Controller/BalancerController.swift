@@ -72,6 +72,10 @@ struct BalancerController {
         guard current.targetReplicas == move.from, !current.isMoving || move.redirects, !move.to.isEmpty,
             Set(move.to).count == move.to.count
         else { return false }
+        if let topic = image.topicIDs[move.partition.topic] {
+            let key = TopicIDPartition(topic: topic, partition: move.partition.partition)
+            if let holder = image.onlineReuploadHolder(of: key), !move.to.contains(holder) { return false }
+        }
         return move.to.allSatisfy { id in
             current.replicas.contains(id) || image.brokers[id].map(controller.isCordoned) == false
         }

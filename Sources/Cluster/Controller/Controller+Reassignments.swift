@@ -51,6 +51,11 @@ extension Controller {
                         + "leader election.")
             }
         }
+        if let holder = image.onlineReuploadHolder(of: key), !next.targetReplicas.contains(holder) {
+            throw MetadataError(
+                .policyViolation,
+                "The bucket was reset, and broker \(holder) may have the only copy of the oldest records. Wait until it has uploaded them.")
+        }
         settle(key, state, to: next, rules[topic], in: &draft)
     }
 
@@ -115,6 +120,9 @@ extension Controller {
             // The new leader may be all that a reassignment waited for, and then no ISR change follows to complete it.
             next = next.settled(isr: next.isr, rules[topic])
         } else {
+            guard image.remote.reupload(of: key)?.holder != state.leader else {
+                throw MetadataError(.preferredLeaderNotAvailable, "The bucket was reset, and the leader is still uploading its log.")
+            }
             guard let led = state.ledByPreferred(electionRules) else {
                 throw MetadataError(.preferredLeaderNotAvailable, "The preferred leader was not available.")
             }

@@ -34,7 +34,14 @@ struct RemoteController {
             guard schedule.marker == marker else { return [] }
             schedule.fail("the bucket was reset")
             (schedule.marker, schedule.isCollected) = (nil, true)
-            return [.remote(.schedule(schedule))] + image.remote.recordsForgettingOwnStore
+            return [.remote(.schedule(schedule))] + image.remote.uploadedPartitions.flatMap(forgetManifest)
+        case .electHolder(let key, let epoch):
+            _ = try log(key, ledIn: epoch)
+            return electHolder(of: key)
+        case .finishReupload(let key, let epoch, let manifest):
+            // The bucket may have been reset again.
+            let isCurrent = try log(key, ledIn: epoch).manifest?.name == manifest
+            return isCurrent && image.remote.reupload(of: key) != nil ? [.remote(.reupload(key, nil))] : []
         case .beginPoint(let nonce): begin(&schedule, nonce: nonce, at: now)
         case .completePhase(let id, let phase, let broker, let part):
             guard schedule.attempt?.id == id, schedule.phase == phase, phase != .writing,
@@ -80,6 +87,32 @@ struct RemoteController {
             throw MetadataError(.notLeaderOrFollower, "Tiered storage was turned off for the topic.")
         }
         return image.remote[key] ?? RemoteLogState()
+    }
+
+    /// A restored manifest in another store stays.
+    private func forgetManifest(of key: TopicIDPartition) -> [MetadataRecord] {
+        guard let log = image.remote[key], let manifest = log.manifest,
+            image.remote.source(manifest.name.history)?.url == nil
+        else { return [] }
+        let forgotten = MetadataRecord.remote(.log(key, log.withoutManifest))
+        guard image.metadataVersion >= .reuploads, !manifest.isBackup, let state = image.partitions[key],
+            state.replicas.count > 1
+        else { return [forgotten] }
+        let earlier = image.remote.reupload(of: key)
+        let reupload = Reupload(
+            holder: earlier?.holder ?? (state.leader == .none ? state.lastKnownLeader : state.leader),
+            end: max(manifest.end, earlier?.end ?? 0))
+        return [.remote(.reupload(key, reupload)), forgotten]
+    }
+
+    private func electHolder(of key: TopicIDPartition) -> [MetadataRecord] {
+        var rules = Controller.RulesByTopic(controller.configs, restartedUnclean: nil)
+        guard let holder = image.remote.reupload(of: key)?.holder, let state = image.partitions[key],
+            state.leader != holder, state.isr.contains(holder), let directory = state.directory(on: holder),
+            rules[key.topic].isWell(holder, directory),
+            let change = PartitionChange(from: state, to: state.led(by: holder))
+        else { return [] }
+        return [.partitionChanged(key, change)]
     }
 
     private func commit(_ state: RemoteLogState, after previous: ObjectName?, to old: RemoteLogState)

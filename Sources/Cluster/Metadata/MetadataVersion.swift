@@ -38,6 +38,9 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     package static let latest: MetadataVersion = .balancing
     package static let feature: String = "metadata.version"
 
+    /// A reset of the bucket records a `Reupload` for each replicated partition.
+    package static let reuploads: MetadataVersion = .balancing
+
     /// Brokers forward ListClients.
     package static let clientTelemetry: MetadataVersion = .streamsGroups
 

@@ -29,7 +29,12 @@ package struct PartitionTier {
         min(log?.start ?? 0, partition.highWatermark) > partition.reader?.startOffset ?? Offset(.max)
     }
 
-    package func update(_ log: RemoteLogState?) { partition.withState { $0.tier.log = log } }
+    package func update(_ log: RemoteLogState?, _ reupload: Reupload?, on broker: BrokerID) {
+        partition.withState {
+            ($0.tier.isReuploading, $0.tier.isReuploadHolder) = (reupload != nil, reupload?.holder == broker)
+            $0.tier.log = log
+        }
+    }
 
     /// A compaction that has begun still finishes.
     package func holdCompaction(_ holds: Bool) {
@@ -53,7 +58,7 @@ package struct PartitionTier {
             if start <= state.tier.log?.start ?? 0 { state.tier.leaderStart = 0 }
             guard state.tier.hasRemoteRecords, start > state.tier.log?.start ?? 0,
                 reader?.endOffset ?? 0 >= start,
-                matches
+                matches || state.tier.isReuploadHolder
                     || state.highWatermark >= start
                         && (state.membership.isInSync
                             || state.membership.uncleanEpoch == nil

@@ -20,6 +20,9 @@ package struct TierState {
     var holdsCompaction: Bool = false
     var holdsEviction: Bool = false
     var isStartChecked: Bool = false
+    /// See `Reupload`.
+    package var isReuploading: Bool = false
+    var isReuploadHolder: Bool = false
 
     var isUsed: Bool { box != nil }
 
@@ -31,8 +34,8 @@ package struct TierState {
         }
     }
 
-    /// The bucket may have records that the replicas have not.
-    var hasRemoteRecords: Bool { box?.value.manifest?.isBackup == false }
+    /// The bucket may have records that this replica has not. After a reset of the bucket, another replica may.
+    var hasRemoteRecords: Bool { box?.value.manifest?.isBackup == false || isReuploading }
 
     /// The manifest decides, because a broker's default `cleanup.policy` can change under it.
     var isTiered: Bool { box?.value.manifest.map { !$0.isBackup } ?? isConfigured }

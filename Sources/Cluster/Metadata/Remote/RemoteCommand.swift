@@ -21,10 +21,13 @@ package enum RemoteCommand: Sendable {
     case markStore(UInt64)
     /// Forgets what was uploaded to the store with that marker.
     case resetStore(UInt64)
+    /// The leader lacks records that `Reupload.holder` may have.
+    case electHolder(TopicIDPartition, LeaderEpoch)
+    case finishReupload(TopicIDPartition, LeaderEpoch, manifest: ObjectName?)
 
     private enum Kind: UInt64 {
         case commit = 1, trim, beginPoint, completePhase, failPoint, finishPoint, collected, restore,
-            ownSources, markStore, resetStore, finishPartialPoint
+            ownSources, markStore, resetStore, finishPartialPoint, electHolder, finishReupload
     }
 
     @_optimize(none)
@@ -75,6 +78,15 @@ package enum RemoteCommand: Sendable {
         case .resetStore(let marker):
             out.put(type: Kind.resetStore)
             out.put(marker)
+        case .electHolder(let key, let epoch):
+            out.put(type: Kind.electHolder)
+            key.encode(to: &out)
+            out.put(zigzag: epoch.value)
+        case .finishReupload(let key, let epoch, let manifest):
+            out.put(type: Kind.finishReupload)
+            key.encode(to: &out)
+            out.put(zigzag: epoch.value)
+            out.put(manifest) { $1.encode(to: &$0) }
         }
     }
 
@@ -108,6 +120,12 @@ package enum RemoteCommand: Sendable {
         case .ownSources: self = .ownSources
         case .markStore: self = .markStore(try input.integer(UInt64.self))
         case .resetStore: self = .resetStore(try input.integer(UInt64.self))
+        case .electHolder:
+            self = try .electHolder(TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()))
+        case .finishReupload:
+            self = try .finishReupload(
+                TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()),
+                manifest: input.optional(ObjectName.init(from:)))
         }
     }
 }

@@ -4,19 +4,21 @@ package import Vocabulary
 /// Tiered storage's part of the `ClusterImage`. A class, so that an image stays cheap to copy.
 package final class RemoteImage: Equatable, Sendable {
     private let logs: TreeDictionary<TopicIDPartition, RemoteLogState>
+    private let reuploads: TreeDictionary<TopicIDPartition, Reupload>
     package let schedule: RestoreSchedule
     package let sources: [RemoteSource]
 
     init(
         logs: TreeDictionary<TopicIDPartition, RemoteLogState> = .init(),
+        reuploads: TreeDictionary<TopicIDPartition, Reupload> = .init(),
         schedule: RestoreSchedule = RestoreSchedule(), sources: [RemoteSource] = []
     ) {
-        (self.logs, self.schedule, self.sources) = (logs, schedule, sources)
+        (self.logs, self.reuploads, self.schedule, self.sources) = (logs, reuploads, schedule, sources)
     }
 
     @_optimize(none)
     package static func == (a: RemoteImage, b: RemoteImage) -> Bool {
-        a.logs == b.logs && a.schedule == b.schedule && a.sources == b.sources
+        a.logs == b.logs && a.reuploads == b.reuploads && a.schedule == b.schedule && a.sources == b.sources
     }
 
     package subscript(key: TopicIDPartition) -> RemoteLogState? { logs.isEmpty ? nil : logs[key] }
@@ -29,22 +31,20 @@ package final class RemoteImage: Equatable, Sendable {
         logs.compactMap { $1.manifest == nil ? nil : $0 }.sorted()
     }
 
-    /// A restored manifest in another store stays.
-    package var recordsForgettingOwnStore: [MetadataRecord] {
-        uploadedPartitions.filter { logs[$0]?.manifest.flatMap { source($0.name.history)?.url } == nil }.map {
-            .remote(.log($0, logs[$0]?.withoutManifest))
-        }
-    }
+    package func reupload(of key: TopicIDPartition) -> Reupload? { reuploads.isEmpty ? nil : reuploads[key] }
+
+    package var reuploadingPartitions: [TopicIDPartition] { reuploads.keys.sorted() }
 
     var snapshotRecords: [MetadataRecord] {
         var records: [RemoteRecord] =
             logs.keys.sorted().map { .log($0, logs[$0]) } + sources.map { .source($0) }
+        records += reuploadingPartitions.map { .reupload($0, reuploads[$0]) }
         if schedule != RestoreSchedule() { records.append(.schedule(schedule)) }
         return records.map { .remote($0) }
     }
 
     func applying(_ record: RemoteRecord) -> RemoteImage {
-        var (logs, schedule, sources) = (logs, schedule, sources)
+        var (logs, reuploads, schedule, sources) = (logs, reuploads, schedule, sources)
         switch record {
         case .log(let key, let state):
             if let old = logs[key], let manifest = old.manifest,
@@ -53,20 +53,22 @@ package final class RemoteImage: Equatable, Sendable {
                 schedule.deletions += 1
             }
             logs[key] = state
+        case .reupload(let key, let reupload): reuploads[key] = reupload
         case .schedule(let new): schedule = new
         case .source(let source): sources = sources.filter { $0.history != source.history } + [source]
         }
-        return RemoteImage(logs: logs, schedule: schedule, sources: sources)
+        return RemoteImage(logs: logs, reuploads: reuploads, schedule: schedule, sources: sources)
     }
 
     func removing(_ topic: TopicState) -> RemoteImage {
         if logs.isEmpty, schedule == RestoreSchedule() { return self }
-        var (logs, schedule) = (logs, schedule)
+        var (logs, reuploads, schedule) = (logs, reuploads, schedule)
         for index in 0...topic.partitionCount {
-            logs[TopicIDPartition(topic: topic.id, partition: index)] = nil
+            let key = TopicIDPartition(topic: topic.id, partition: index)
+            (logs[key], reuploads[key]) = (nil, nil)
         }
         schedule.deletions += 1
-        return RemoteImage(logs: logs, schedule: schedule, sources: sources)
+        return RemoteImage(logs: logs, reuploads: reuploads, schedule: schedule, sources: sources)
     }
 
     /// Fails the attempt in progress if the record invalidates its offsets, or removes a broker that it needs.

@@ -21,8 +21,10 @@ package enum RemoteRecord: Hashable, Sendable {
     case log(TopicIDPartition, RemoteLogState?)
     case schedule(RestoreSchedule)
     case source(RemoteSource)
+    /// Nil: it has ended.
+    case reupload(TopicIDPartition, Reupload?)
 
-    private enum Kind: UInt64 { case log = 1, schedule = 2, source = 3, scheduleWithPartial = 4 }
+    private enum Kind: UInt64 { case log = 1, schedule, source, scheduleWithPartial, reupload }
 
     func encode(to out: inout FieldWriter) {
         switch self {
@@ -40,6 +42,10 @@ package enum RemoteRecord: Hashable, Sendable {
             out.put(source.url)
             out.put(source.point)
             out.put(source.isOwned)
+        case .reupload(let key, let reupload):
+            out.put(type: Kind.reupload)
+            key.encode(to: &out)
+            out.put(reupload) { $1.encode(to: &$0) }
         }
     }
 
@@ -56,6 +62,8 @@ package enum RemoteRecord: Hashable, Sendable {
                 history: input.uuid(), url: input.nullableString(), point: input.nullableString())
             source.isOwned = try input.boolean()
             self = .source(source)
+        case .reupload:
+            self = try .reupload(TopicIDPartition(from: &input), input.optional(Reupload.init(from:)))
         }
     }
 }

@@ -63,7 +63,7 @@ struct ReplicaCountGoal: Goal {
             {
                 return (
                     "\(failure): the bucket lacks its records, so one replica may have the only copy",
-                    "run 'needletail cluster status', and wait for a complete restore point"
+                    "run 'needletail cluster status', and wait until the bucket has them again"
                 )
             }
             guard layout.partitions[index].isMovable else {

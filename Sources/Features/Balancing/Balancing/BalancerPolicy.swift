@@ -66,15 +66,12 @@ package struct BalancerPolicy: Sendable {
     /// Replicas of a tiered partition start at different offsets. While the bucket lacks its records, a move or a new
     /// leader could delete the only copy of the oldest.
     package func awaitsBucket(_ partition: ClusterModel.Partition) -> Bool {
-        guard let topic = image.topic(named: partition.name.topic),
-            let log = image.remote[TopicIDPartition(topic: topic.id, partition: partition.name.partition)],
-            partition.replicas.count > 1, image.isTiered(topic.name)
-        else { return false }
-        if let manifest = log.manifest { return isStoreLost && !manifest.isBackup }
-        // After a reset, the first complete restore point ends the wait.
-        let schedule = image.remote.schedule
-        return partition.bytes > 0 && !topic.isInternal
-            && (schedule.problem != nil || schedule.partial != nil)
+        guard let topic = image.topic(named: partition.name.topic), partition.replicas.count > 1 else {
+            return false
+        }
+        let key = TopicIDPartition(topic: topic.id, partition: partition.name.partition)
+        if isStoreLost, image.remote[key]?.manifest?.isBackup == false { return true }
+        return image.onlineReuploadHolder(of: key) != nil
     }
 
     /// Whether the move waits for a replica that will not fill.

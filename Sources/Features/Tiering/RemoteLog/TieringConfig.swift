@@ -45,8 +45,9 @@ package enum TieringConfig: ConfigRules {
                 (0..<topic.partitionCount).map { TopicIDPartition(topic: topic.id, partition: $0) }
             } ?? []
         let uploaded = keys.filter { configs.image.remote[$0]?.manifest != nil }
+        let reuploading = keys.filter { configs.image.remote.reupload(of: $0) != nil }
         // Earlier releases accepted any combination, without effect.
-        guard configs.hasRemoteStorage || !uploaded.isEmpty else { return [] }
+        guard configs.hasRemoteStorage || !uploaded.isEmpty || !reuploading.isEmpty else { return [] }
         if TopicPolicy.isTiered(topic, config: { new[$0] }) {
             let settings = configs.topicDefaults().overridden(by: new)
             if isOn(old[enable]), settings.cleanupCompact != configs.topicSettings(topic).cleanupCompact,
@@ -76,6 +77,7 @@ package enum TieringConfig: ConfigRules {
             )
         }
         return uploaded.map { .remote(.log($0, configs.image.remote[$0]?.withoutManifest)) }
+            + reuploading.map { .remote(.reupload($0, nil)) }
     }
 
     private static func checkRetention(_ settings: TopicSettings) throws(MetadataError) {

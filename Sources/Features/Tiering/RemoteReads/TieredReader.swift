@@ -26,6 +26,10 @@ package struct TieredReader: Sendable {
         guard offset >= start else {
             throw .local(.offsetOutOfRange(requested: offset, start: start, end: local.endOffset))
         }
+        // The client retries until the replica that has the offset leads, or the log start has passed it.
+        if tier.isReuploading, offset < localStart, offset >= tier.log?.evictableEnd ?? 0 {
+            throw .local(.stale)
+        }
         guard offset < localStart || tier.isRestoring, let manifest = tier.log?.manifest else { return nil }
         guard offset < manifest.stableEnd else {
             if !partition.isLed { throw .local(.stale) }

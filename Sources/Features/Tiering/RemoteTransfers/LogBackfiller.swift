@@ -83,6 +83,7 @@ package final class LogBackfiller {
             let start = partition.reader?.startOffset, start > log.start, !partition.tier.isRestoring,
             let config = topics[partition.topicID]?.config.log, let tiering = config.tiering,
             loop.schedule.partition(partition.key) === partition,
+            loop.image.remote.reupload(of: partition.key) == nil,
             loop.image.partitions[partition.key]?.isr.contains(loop.nodeID) == true
         else { return nil }
         if tiering.downloads { return Goal(tiering: tiering, floor: 0) }

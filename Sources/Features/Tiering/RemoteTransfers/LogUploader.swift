@@ -45,6 +45,7 @@ package final class LogUploader {
     private let controller: ControllerClient
     private let store: StoreMonitor
     private let budget: UploadBudget
+    private let reuploads: ReuploadDriver
     private var random: SeededGenerator
     private var entries: [TopicIDPartition: Entry] = [:]
     private var queue: ArraySlice<Entry> = []
@@ -57,6 +58,7 @@ package final class LogUploader {
         seed: UInt64
     ) {
         (self.store, budget) = (store, UploadBudget(loop: loop))
+        reuploads = ReuploadDriver(loop: loop, controller: controller)
         (self.loop, self.topics, self.controller, random) = (
             loop, topics, controller, SeededGenerator(seed: seed)
         )
@@ -64,7 +66,8 @@ package final class LogUploader {
 
     package func check(_ partition: Partition, dueEnd: Offset = 0) {
         guard let entry = entry(for: partition) else { return }
-        entry.dueEnd = max(entry.dueEnd, dueEnd)
+        reuploads.advance(partition, in: entry.epoch)
+        entry.dueEnd = max(entry.dueEnd, dueEnd, reuploads.dueEnd(of: partition))
         if partition.tier.lagBytes == 0 {
             entry.dirtySince = nil
         } else {
@@ -152,13 +155,14 @@ package final class LogUploader {
         let partition = entry.partition
         guard entries[partition.key] === entry else { return }
         guard isCurrent(entry), let reader = partition.reader else { return remove(partition.key) }
-        if entry.failures.count > Self.cutFailuresMax {
-            endCut(
-                of: entry,
-                .failure(
-                    MetadataError(
-                        .kafkaStorageError, "\(partition.id) cannot be uploaded: \(entry.failures.reason)")))
+        let failCut = { [self] (reason: String) in
+            let error = MetadataError(.kafkaStorageError, "\(partition.id) cannot be uploaded: \(reason)")
+            endCut(of: entry, .failure(error))
         }
+        if let holder = reuploads.awaitedHolder(of: partition) {
+            return failCut("broker \(holder) has older records")
+        }
+        if entry.failures.count > Self.cutFailuresMax { failCut(entry.failures.reason) }
         if entry.isBusy { return }
         let log = partition.tier.log ?? RemoteLogState()
         let uploaded = log.manifest?.end ?? max(log.start, reader.startOffset)
@@ -168,7 +172,9 @@ package final class LogUploader {
                     || $0.isBackup && entry.compared != (reader.cutCount, reader.startOffset)
             } ?? false
         if let cut = entry.cut, uploaded >= cut.end, !isOutdated { endCut(of: entry, .success(log)) }
-        let end = uploads(partition) ? entry.cut?.end ?? partition.highWatermark : uploaded
+        let end =
+            uploads(partition)
+            ? entry.cut?.end ?? partition.highWatermark : max(uploaded, reuploads.dueEnd(of: partition))
         guard
             isOutdated || uploaded < min(entry.dueEnd, end)
                 || reader.hasSegment(from: uploaded, to: end, loop.remote.storage.sizes)
@@ -232,7 +238,7 @@ package final class LogUploader {
     private func order(for entry: Entry, isBacklog: Bool) -> UploadSource.Order? {
         let (partition, previous) = (entry.partition, entry.partition.tier.log ?? RemoteLogState())
         guard let bounds = try? partition.bounds(currentEpoch: entry.epoch), !bounds.isBehindItsPast,
-            bounds.highWatermark >= previous.requiredEnd,
+            bounds.highWatermark >= previous.requiredEnd, reuploads.awaitedHolder(of: partition) == nil,
             let history = loop.image.history, let config = topics[partition.topicID]?.config.log
         else { return nil }
         var sizes = loop.remote.storage.sizes
@@ -244,7 +250,8 @@ package final class LogUploader {
         let isDue =
             previous.end < entry.dueEnd || previous.manifest == nil
             || bounds.reader.hasSegment(from: previous.end, to: end, sizes)
-        if !isBackup, !isDue || !uploads(partition) { end = previous.end }
+        if !isBackup, !uploads(partition) { end = max(previous.end, reuploads.dueEnd(of: partition)) }
+        if !isBackup, !isDue { end = previous.end }
         return UploadSource.Order(
             partition: partition.key, reader: bounds.reader, previous: previous, isBackup: isBackup,
             isBacklog: isBacklog, end: end,

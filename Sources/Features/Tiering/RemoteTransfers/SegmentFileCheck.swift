@@ -78,7 +78,7 @@ package final class SegmentFileCheck {
     }
 
     private func isSole(_ partition: Partition) -> Bool {
-        loop.image.partitions[partition.key]?.replicas.count == 1
+        loop.image.partitions[partition.key]?.hasSoleCopy(on: loop.nodeID) == true
     }
 
     /// - Parameter partitions: all whose topic has `remote.storage.download`.

@@ -83,8 +83,14 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
     }
 
     func noteChanges(_ records: [MetadataRecord]) {
-        for case .remote(.log(let key, _)) in records {
-            if let partition = loop.schedule.partition(key) { remoteLogChanged(of: partition) }
+        for case .remote(let record) in records {
+            switch record {
+            case .log(let key, _), .reupload(let key, _):
+                if let partition = loop.schedule.partition(key) { remoteLogChanged(of: partition) }
+            case .schedule, .source: break
+            }
+            // Reads of the lost records fail until the leader has moved the log start.
+            if case .reupload(_, _?) = record { nextCheck = loop.now }
         }
     }
 
@@ -123,7 +129,8 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
         let isAbandoned =
             !loop.remoteSettings.isEnabled && log.manifest?.isBackup == true
             && partition.logEnd >= log.restoredEnd
-        partition.tier.update(isAbandoned ? nil : log)
+        partition.tier.update(
+            isAbandoned ? nil : log, loop.image.remote.reupload(of: partition.key), on: loop.nodeID)
     }
 
     func trim(_ partition: Partition, to start: Offset) { retention.trim(partition, to: start) }

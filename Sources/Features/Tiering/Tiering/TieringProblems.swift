@@ -82,6 +82,18 @@ extension TieringFeature {
                 )
             }
         }
+        let reuploads = Dictionary(grouping: image.remote.reuploadingPartitions) {
+            image.remote.reupload(of: $0)?.holder ?? .none
+        }
+        for (holder, keys) in reuploads.sorted(by: { $0.key < $1.key }) {
+            let first = "\(image.topic(keys[0].topic)?.name ?? "")-\(keys[0].partition)"
+            add(
+                "unfinished_reupload",
+                "The bucket was reset, and broker \(holder) may have the only copy of the oldest records of \(first)\(keys.count > 1 ? " and other partitions" : "").",
+                remedy:
+                    "Keep that broker running and healthy until it has uploaded them. If it is permanently gone, 'needletail cluster drain \(holder)' gives them up."
+            )
+        }
         let schedule = image.remote.schedule
         if let history = schedule.restoring {
             add(

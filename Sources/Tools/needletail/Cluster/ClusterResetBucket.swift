@@ -5,6 +5,8 @@ import ClientRuntime
 import CommandSupport
 import JSONValues
 import Messages
+import Metadata
+import PlacementAdmin
 import Vocabulary
 
 struct ClusterResetBucket: ParsableCommand {
@@ -42,9 +44,11 @@ struct ClusterResetBucket: ParsableCommand {
                 try connection.target().confirm("This gives up the records that were only in the bucket")
             }
             try send(validateOnly: false, to: [.any], session)
-            complain(
-                "warning: keep the leaders in place until 'topic describe' shows that their topics are uploaded again; a new leader with a shorter local log would delete the older records on every replica"
-            )
+            if (try? VersionSurvey(session))?.finalized ?? 0 < MetadataVersion.reuploads.rawValue {
+                complain(
+                    "warning: before metadata.version \(MetadataVersion.reuploads.rawValue), a new leader with a shorter local log deletes the older records on every replica; keep the leaders in place until 'topic describe' shows that their topics are uploaded again"
+                )
+            }
         }
         if json { return print(JSON.object([("reset", .bool(!dryRun)), ("dryRun", .bool(dryRun))])) }
         print(
