@@ -145,7 +145,10 @@ package struct ClusterDiagnosis {
     /// How to remove a node permanently. A drain needs a broker that does not have the partition yet.
     private func removal(of id: Int32) -> String {
         let unregister = "'needletail cluster unregister \(id)'."
-        guard facts.brokers.contains(id) else { return "If it is permanently gone, run \(unregister)" }
+        let hasReplicas = facts.topics.values.contains { $0.partitions.contains { $0.replicas.contains(id) } }
+        guard facts.brokers.contains(id), hasReplicas || facts.topics.isEmpty else {
+            return "If it is permanently gone, run \(unregister)"
+        }
         let needsBroker = facts.topics.values.contains {
             $0.partitions.contains { $0.replicas.contains(id) && $0.replicas.count >= facts.brokers.count }
         }

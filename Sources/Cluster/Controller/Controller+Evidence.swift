@@ -46,13 +46,7 @@ extension Controller {
     func winner(of key: TopicIDPartition, _ state: PartitionState, _ rules: ElectionRules) -> EvidenceElection
         .Winner?
     {
-        let reports = evidence.entries(of: key, state, in: image)
-        // Without the reassignment, the partition would wait for its replicas. The election of a partial copy would
-        // instead complete the move, and delete them.
-        guard rules.allowsEmptied || reports.contains(where: { !state.isUnfilled($0.broker) }) else {
-            return nil
-        }
-        return EvidenceElection(state, reports, rules, in: image).winner
+        EvidenceElection(state, evidence.entries(of: key, state, in: image), rules, in: image).winner
     }
 
     /// The broker has durably written `storageEpoch` into these directories.

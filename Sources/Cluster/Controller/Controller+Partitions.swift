@@ -54,7 +54,7 @@ extension Controller {
         }
         let more = Int(request.count - topic.partitionCount)
         let existing = image.partitions(of: topic)
-        let factor = existing.first?.replicas.count ?? 1
+        let factor = existing.first?.targetReplicas.count ?? 1
         let placed = try place(request, more, existing, factor)
         for (index, replicas) in placed.enumerated() {
             let key = TopicIDPartition(topic: topic.id, partition: topic.partitionCount + Int32(index))

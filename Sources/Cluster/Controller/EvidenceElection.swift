@@ -43,6 +43,7 @@ struct EvidenceElection {
 
     /// Nil while the evidence is not sufficient.
     var winner: Winner? {
+        if awaitsFilledReplica { return nil }
         let candidates = electable.filter { isCandidate($0.broker) }
         guard let candidate = mostComplete(candidates) else { return winnerWithoutCandidate }
         // A candidate that has dropped its tail confirms nothing.
@@ -63,6 +64,15 @@ struct EvidenceElection {
                 && (best.broker == state.lastKnownLeader || hasCommitted($0.log, missingFrom: best.log))
         }
         return winner(best, isUnclean: overrulesRefusal, isCertain: isCertain)
+    }
+
+    /// Only the partial copies of a reassignment could lead. Without them, the partition would wait for its replicas.
+    /// Electing one would instead complete the move, and delete those.
+    private var awaitsFilledReplica: Bool {
+        let filled = state.replicas.filter { !state.isUnfilled($0) }
+        if electable.contains(where: { filled.contains($0.broker) }) { return false }
+        if rules.allowsEmptied { return filled.contains { silent.contains($0) && isLive($0) } }
+        return filled.contains { state.directory(on: $0) != ReplicaDirectory.emptied }
     }
 
     private var winnerWithoutCandidate: Winner? {

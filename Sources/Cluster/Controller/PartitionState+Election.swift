@@ -83,7 +83,9 @@ extension PartitionState {
             elect(next, unclean: false)
         } else if new.isr.isEmpty, eligible.isEmpty, before != .none, isLive(before) {
             elect(before, unclean: true)
-        } else if rules.allowsUnclean || Canary.electsAnyone.isChosen, let next = replicas.first(where: isLive) ?? emptied(rules) {
+        } else if rules.allowsUnclean || Canary.electsAnyone.isChosen,
+            let next = replicas.first(where: { isLive($0) && !isUnfilled($0) }) ?? replicas.first(where: isLive) ?? emptied(rules)
+        {
             if let place = replicas.firstIndex(of: next), !isLive(next) {
                 new.directories[place] = ReplicaDirectory.unassigned
             }

@@ -31,7 +31,7 @@ package enum LeaderRecovery: UInt8, Sendable {
 /// - `eligibleLeaders`: out of sync, yet known to hold every committed record, because nothing could be committed
 ///   since they left: the ISR was below `min.insync.replicas` (KIP-966). Empty when the ISR is large enough.
 /// - `lastKnownLeader`: who led before nobody could (KIP-966), `.none` while someone leads.
-/// - `leaderEpoch` rises with each change of leader, `partitionEpoch` with each change of anything (KIP-497).
+/// - `leaderEpoch` rises with each change of leader and each removal of a replica, `partitionEpoch` with each change of anything (KIP-497).
 /// - `adding`, `removing`: a reassignment under way (KIP-455).
 package struct PartitionState: Hashable, Sendable {
     package var replicas: [BrokerID]
@@ -136,10 +136,14 @@ package struct PartitionChange: Hashable, Sendable {
 
     /// The difference between two states, as the record to write; nil when nothing but epochs could differ.
     ///
-    /// The leader epoch of `new` must be right already; the partition epoch becomes the next one.
+    /// The leader epoch of `new` must already count any election; the partition epoch becomes the next one.
     package init?(from old: PartitionState, to new: PartitionState) {
         self.init(partitionEpoch: old.partitionEpoch)
         if new.leaderEpoch != old.leaderEpoch { leaderEpoch = new.leaderEpoch }
+        // A removed replica may be added again. What it reported before it deleted its log must not count then.
+        if leaderEpoch == nil, new.leader != .none, !old.replicas.allSatisfy(new.replicas.contains) {
+            leaderEpoch = LeaderEpoch(old.leaderEpoch.value + 1)
+        }
         if new.leader != old.leader { leader = new.leader }
         if new.isr != old.isr { isr = new.isr }
         if new.eligibleLeaders != old.eligibleLeaders { eligibleLeaders = new.eligibleLeaders }

@@ -215,7 +215,9 @@ struct EvidenceElectionTests {
         #expect(epochs[0] != epochs[1])
     }
 
-    @Test func `a directory assignment may complete a reassignment`() throws {
+    @Test func `a partial copy waits for an offline replica, and a directory assignment completes its move`()
+        throws
+    {
         var cluster = try Cluster.replicated([("unclean.leader.election.enable", "true")])
         let key = try cluster.key("t")
         try cluster.run(
@@ -228,10 +230,15 @@ struct EvidenceElectionTests {
         for time: Int64 in [0, 5000] { try cluster.report(1, [:], atMs: time) }
         #expect(try cluster.partition("t").leader == .none)
         try cluster.report(3, [:], atMs: 5000)
-        #expect(try cluster.partition("t").isMoving)
+        #expect(try cluster.partition("t").leader == .none)
         try cluster.run(
             .setDirectories(
                 3, epoch: cluster.epoch(3), [.init(partition: key, directory: Cluster.directory(3))]))
+        #expect(try cluster.report(1, [0: 5], atMs: 10_000) == 1)
+        #expect(try cluster.partition("t").isMoving)
+        try cluster.run(
+            .setDirectories(
+                3, epoch: cluster.epoch(3), [.init(partition: key, directory: ReplicaDirectory.lost)]))
         #expect(try cluster.partition("t").replicas == [1])
     }
 

@@ -67,6 +67,27 @@ struct ReassignmentTests {
         #expect(try cluster.partition("a").replicas.sorted() == [1, 2], "nothing stays of a target that was given up")
     }
 
+    @Test func `removing a replica raises the leader epoch, so its old position is forgotten`() throws {
+        var cluster = try cluster([1, 2])
+        #expect(try move(&cluster, to: [1, 3]) == nil)
+        #expect(try cluster.partition("a").leaderEpoch == 0)
+        #expect(try move(&cluster, to: nil) == nil)
+        #expect(try cluster.partition("a").leaderEpoch == 1)
+        #expect(try move(&cluster, to: [1, 3]) == nil)
+        try sync(&cluster, [1, 2, 3])
+        let state = try cluster.partition("a")
+        #expect((state.replicas, state.leader, state.leaderEpoch) == ([1, 3], 1, 2))
+    }
+
+    @Test func `a move changes neither the required ISR nor the factor of new partitions`() throws {
+        var cluster = try Cluster.replicated()
+        try cluster.create(NewTopic(name: "a", assignments: [(0, [1])], configs: [("min.insync.replicas", "2")]))
+        #expect(try move(&cluster, to: [2]) == nil)
+        #expect(try cluster.partition("a").requiredInSync(2) == 1)
+        try cluster.run(.createPartitions([NewPartitions(topic: "a", count: 2)], validateOnly: false))
+        #expect(try cluster.partition("a", 1).replicas.count == 1)
+    }
+
     @Test func `what cannot be is refused`() throws {
         var cluster = try cluster([1, 2])
         #expect(try move(&cluster, to: [1, 9])?.code == .invalidReplicaAssignment)

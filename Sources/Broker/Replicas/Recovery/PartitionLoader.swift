@@ -197,7 +197,7 @@ package final class PartitionLoader {
     private func hasNoIntactReplica(_ state: PartitionState) -> Bool {
         zip(state.replicas, state.directories).allSatisfy { id, directory in
             loop.image.broker(id) == nil || directory == ReplicaDirectory.lost
-                || directory == ReplicaDirectory.emptied
+                || directory == ReplicaDirectory.emptied || state.isUnfilled(id)
         }
     }
 

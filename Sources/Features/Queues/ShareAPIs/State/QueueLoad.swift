@@ -66,7 +66,8 @@ final class QueueLoad {
         // The coordinator's epoch at a reset may be stale, so it counts only if an unclean election has followed.
         // A sole replica can have lost records before any of its elections.
         let state = loop.topology.image.partition(scope.key.topic, scope.key.partition)
-        let uncleanEpoch = state?.replicas.count == 1 ? scope.epoch : state?.uncleanEpoch
+        let isSole = state.map { $0.hasSoleCopy(on: $0.leader) } == true
+        let uncleanEpoch = isSole ? scope.epoch : state?.uncleanEpoch
         let epoch =
             position.resetEpoch.map { $0 < uncleanEpoch?.value ?? -1 ? $0 : -1 } ?? position.lastLeaderEpoch
         if epoch >= 0,
