@@ -162,6 +162,7 @@ def test_a_failover_after_a_reset_waits_for_the_replica_with_the_oldest_records(
     cluster.tool("config", "set", "--cluster", f"{COPY_RATE}=10000")
     (tmp_path / "bucket").rename(tmp_path / "lost")
     cluster.tool("cluster", "reset-bucket", "--yes")
+    eventually(lambda: "only copy" in cluster.tool("cluster", "status", code=None), 20, every=0.2)
     assert "only copy" in cluster.tool("topic", "reassign", "t", "--replicas", "2", code=1)
     cluster.servers[0].stop()
     cluster.tool("config", "unset", "--cluster", COPY_RATE)
@@ -171,7 +172,7 @@ def test_a_failover_after_a_reset_waits_for_the_replica_with_the_oldest_records(
     if returns:
         cluster.servers[0].start(40)
     else:
-        cluster.tool("cluster", "drain", "1")
+        cluster.tool("cluster", "unregister", "1")
     eventually(lambda: "only copy" not in cluster.tool("cluster", "status", code=None), 40, every=0.5)
     if returns:
         elect(cluster, 2, 1)

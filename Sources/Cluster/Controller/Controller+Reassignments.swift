@@ -52,7 +52,7 @@ extension Controller {
                         + "leader election.")
             }
         }
-        if let holder = image.onlineReuploadHolder(of: key), !next.targetReplicas.contains(holder) {
+        if let holder = image.reuploadHolder(of: key, missingFrom: next.targetReplicas) {
             throw MetadataError(
                 .policyViolation,
                 "The bucket was reset, and broker \(holder) may have the only copy of the oldest records. Wait until it has uploaded them.")
@@ -121,8 +121,8 @@ extension Controller {
             // The new leader may be all that a reassignment waited for, and then no ISR change follows to complete it.
             next = next.settled(isr: next.isr, rules[topic])
         } else {
-            guard image.remote.reupload(of: key)?.holder != state.leader else {
-                throw MetadataError(.preferredLeaderNotAvailable, "The bucket was reset, and the leader is still uploading its log.")
+            guard image.reuploadHolder(of: key, missingFrom: [state.replicas[0]]) == nil else {
+                throw MetadataError(.preferredLeaderNotAvailable, "The bucket was reset, and the preferred leader lacks records that are not uploaded again yet.")
             }
             guard let led = state.ledByPreferred(electionRules) else {
                 throw MetadataError(.preferredLeaderNotAvailable, "The preferred leader was not available.")

@@ -35,6 +35,13 @@ struct RemoteController {
             schedule.fail("the bucket was reset")
             (schedule.marker, schedule.isCollected) = (nil, true)
             return [.remote(.schedule(schedule))] + image.remote.uploadedPartitions.flatMap(forgetManifest)
+        case .reportStart(let key, let broker, let start):
+            guard var reupload = image.remote.reupload(of: key), reupload.starts[broker] ?? start < start
+            else {
+                return []
+            }
+            reupload.starts[broker] = start
+            return [.remote(.reupload(key, reupload))]
         case .electHolder(let key, let epoch):
             _ = try log(key, ledIn: epoch)
             return electHolder(of: key)
@@ -100,18 +107,32 @@ struct RemoteController {
         else { return [forgotten] }
         let earlier = image.remote.reupload(of: key)
         let reupload = Reupload(
-            holder: earlier?.holder ?? (state.leader == .none ? state.lastKnownLeader : state.leader),
-            end: max(manifest.end, earlier?.end ?? 0))
-        return [.remote(.reupload(key, reupload)), forgotten]
+            replicas: state.replicas.filter {
+                state.isr.contains($0) || state.leader == .none || earlier?.starts[$0] != nil
+            }, end: max(manifest.end, earlier?.end ?? 0))
+        var draft = Draft(image)
+        // The leader has the oldest records, so a move in progress must not remove it.
+        if state.removing.contains(state.leader), !state.adding.contains(state.leader) {
+            var (next, rules) = (state, Controller.RulesByTopic(controller.configs, restartedUnclean: nil))
+            next.moveBack()
+            controller.settle(key, state, to: next, rules[key.topic], in: &draft)
+        }
+        return draft.records + [.remote(.reupload(key, reupload)), forgotten]
     }
 
+    /// A full disk is no obstacle, because only the upload can free it.
     private func electHolder(of key: TopicIDPartition) -> [MetadataRecord] {
-        var rules = Controller.RulesByTopic(controller.configs, restartedUnclean: nil)
-        guard let holder = image.remote.reupload(of: key)?.holder, let state = image.partitions[key],
-            state.leader != holder, state.isr.contains(holder), let directory = state.directory(on: holder),
-            rules[key.topic].isWell(holder, directory),
-            let change = PartitionChange(from: state, to: state.led(by: holder))
+        guard let holders = image.reuploadHolders(of: key)?.brokers, let state = image.partitions[key],
+            !holders.contains(state.leader)
         else { return [] }
+        let next = zip(state.replicas, state.directories).first { id, directory in
+            holders.contains(id) && state.isr.contains(id)
+                && image.brokers[id]?.holdsReplicas(in: directory) == true
+                && image.demotions[id]?.coversLeaders(in: directory) != true
+        }
+        guard let next, let change = PartitionChange(from: state, to: state.led(by: next.0)) else {
+            return []
+        }
         return [.partitionChanged(key, change)]
     }
 

@@ -117,14 +117,16 @@ struct RemoteControllerTests {
             cluster.image.remote.uploadedPartitions.count == 1 && cluster.image.remote.schedule.marker == 9)
     }
 
-    @Test func `the leader at a reset keeps its replica until the bucket has its records again`() throws {
+    @Test func `after a reset, the longest replica stays until the bucket has its records again`() throws {
         var cluster = try Cluster.tiered(level: .reuploads)
         try cluster.createTiered()
         let key = try cluster.key("t")
         try cluster.remote(.markStore(7))
         let lost = try cluster.upload(to: 10, after: nil)
         try cluster.remote(.resetStore(7))
-        #expect(try cluster.reloadedImage().remote.reupload(of: key) == Reupload(holder: 1, end: 10))
+        #expect(cluster.image.reuploadHolders(of: key)?.brokers == [1, 2])
+        try cluster.remote(.reportStart(key, 2, 5))
+        #expect(try cluster.reloadedImage().reuploadHolders(of: key)?.brokers == [1])
         let move = MetadataCommand.reassignPartitions(
             [Reassignment(topic: "t", partition: 0, replicas: [2])], allowsFactorChange: true)
         try cluster.remote(.finishReupload(key, 0, manifest: lost))

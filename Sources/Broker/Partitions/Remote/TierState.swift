@@ -18,11 +18,11 @@ package struct TierState {
     /// The replica was elected, and leads once it has what the bucket has.
     package var isRestoring: Bool = false
     var holdsCompaction: Bool = false
-    var holdsEviction: Bool = false
+    package var holdsEviction: Bool = false
     var isStartChecked: Bool = false
     /// See `Reupload`.
     package var isReuploading: Bool = false
-    var isReuploadHolder: Bool = false
+    var wasInSyncAtReset: Bool = false
 
     var isUsed: Bool { box != nil }
 

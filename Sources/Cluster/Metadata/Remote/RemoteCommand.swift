@@ -21,13 +21,15 @@ package enum RemoteCommand: Sendable {
     case markStore(UInt64)
     /// Forgets what was uploaded to the store with that marker.
     case resetStore(UInt64)
-    /// The leader lacks records that `Reupload.holder` may have.
+    /// See `Reupload.starts`.
+    case reportStart(TopicIDPartition, BrokerID, Offset)
+    /// The leader lacks records that a `Reupload` needs.
     case electHolder(TopicIDPartition, LeaderEpoch)
     case finishReupload(TopicIDPartition, LeaderEpoch, manifest: ObjectName?)
 
     private enum Kind: UInt64 {
         case commit = 1, trim, beginPoint, completePhase, failPoint, finishPoint, collected, restore,
-            ownSources, markStore, resetStore, finishPartialPoint, electHolder, finishReupload
+            ownSources, markStore, resetStore, finishPartialPoint, reportStart, electHolder, finishReupload
     }
 
     @_optimize(none)
@@ -78,6 +80,11 @@ package enum RemoteCommand: Sendable {
         case .resetStore(let marker):
             out.put(type: Kind.resetStore)
             out.put(marker)
+        case .reportStart(let key, let broker, let start):
+            out.put(type: Kind.reportStart)
+            key.encode(to: &out)
+            out.put(broker)
+            out.put(zigzag: start.value)
         case .electHolder(let key, let epoch):
             out.put(type: Kind.electHolder)
             key.encode(to: &out)
@@ -120,6 +127,8 @@ package enum RemoteCommand: Sendable {
         case .ownSources: self = .ownSources
         case .markStore: self = .markStore(try input.integer(UInt64.self))
         case .resetStore: self = .resetStore(try input.integer(UInt64.self))
+        case .reportStart:
+            self = try .reportStart(TopicIDPartition(from: &input), input.broker(), Offset(input.zigzag64()))
         case .electHolder:
             self = try .electHolder(TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()))
         case .finishReupload:

@@ -5,29 +5,50 @@ package import Vocabulary
 ///
 /// Its replicas have evicted different records, so until then the oldest may be on one replica only.
 package struct Reupload: Hashable, Sendable {
-    /// The leader at the reset. Unless the reset was forced, no follower had older records.
-    package let holder: BrokerID
+    /// The replicas that had all committed records at the reset, and where their local logs start.
+    /// That is 0 until one reports that it lacks records which the bucket lacks too.
+    package var starts: [BrokerID: Offset] = [:]
     /// Where the lost manifest ended. No replica has evicted later records.
     package let end: Offset
 
-    package init(holder: BrokerID, end: Offset) { (self.holder, self.end) = (holder, end) }
+    package init(replicas: [BrokerID], end: Offset) {
+        self.end = end
+        for id in replicas { starts[id] = 0 }
+    }
 
     func encode(to out: inout FieldWriter) {
-        out.put(holder)
         out.put(zigzag: end.value)
+        out.put(starts.sorted { $0.key < $1.key }) { out, replica in
+            out.put(replica.key)
+            out.put(zigzag: replica.value.value)
+        }
     }
 
     init(from input: inout FieldReader) throws(FieldError) {
-        (holder, end) = try (input.broker(), Offset(input.zigzag64()))
+        end = Offset(try input.zigzag64())
+        let replicas = try input.array { input throws(FieldError) in try (input.broker(), input.zigzag64()) }
+        for (id, start) in replicas { starts[id] = Offset(start) }
     }
 }
 
 extension ClusterImage {
-    /// The replica that no reassignment may remove. An operator can give up one that is offline.
-    package func onlineReuploadHolder(of key: TopicIDPartition) -> BrokerID? {
-        guard let holder = remote.reupload(of: key)?.holder,
-            let directory = partitions[key]?.directory(on: holder)
-        else { return nil }
-        return brokers[holder]?.holdsReplicas(in: directory) == true ? holder : nil
+    /// The replicas with the oldest records that a `Reupload` has yet to upload, and the offset of the first.
+    /// An operator gives one up by unregistering its broker.
+    package func reuploadHolders(of key: TopicIDPartition) -> (brokers: [BrokerID], start: Offset)? {
+        guard let reupload = remote.reupload(of: key), let state = partitions[key] else { return nil }
+        let uploaded = remote[key]?.evictableEnd ?? 0
+        let start = { (id: BrokerID) in
+            brokers[id] == nil ? nil : reupload.starts[id].map { max($0, uploaded) }
+        }
+        return state.replicas.compactMap(start).min().map { first in
+            (state.replicas.filter { start($0) == first }, first)
+        }
+    }
+
+    /// A replica that must stay, if `target` has none of the `reuploadHolders`.
+    package func reuploadHolder(of key: TopicIDPartition, missingFrom target: [BrokerID]) -> BrokerID? {
+        reuploadHolders(of: key).flatMap {
+            $0.brokers.contains(where: target.contains) ? nil : $0.brokers.first
+        }
     }
 }

@@ -71,7 +71,7 @@ package struct BalancerPolicy: Sendable {
         }
         let key = TopicIDPartition(topic: topic.id, partition: partition.name.partition)
         if isStoreLost, image.remote[key]?.manifest?.isBackup == false { return true }
-        return image.onlineReuploadHolder(of: key) != nil
+        return image.remote.reupload(of: key) != nil
     }
 
     /// Whether the move waits for a replica that will not fill.

@@ -66,7 +66,6 @@ package final class LogUploader {
 
     package func check(_ partition: Partition, dueEnd: Offset = 0) {
         guard let entry = entry(for: partition) else { return }
-        reuploads.advance(partition, in: entry.epoch)
         entry.dueEnd = max(entry.dueEnd, dueEnd, reuploads.dueEnd(of: partition))
         if partition.tier.lagBytes == 0 {
             entry.dirtySince = nil
@@ -81,6 +80,9 @@ package final class LogUploader {
         }
         advance(entry)
     }
+
+    /// For followers too.
+    package func advanceReupload(of partition: Partition) { reuploads.advance(partition) }
 
     package func forgetFormerPartitions() {
         for key in entries.filter({ !isCurrent($1) }).keys.sorted() { remove(key) }
@@ -159,7 +161,7 @@ package final class LogUploader {
             let error = MetadataError(.kafkaStorageError, "\(partition.id) cannot be uploaded: \(reason)")
             endCut(of: entry, .failure(error))
         }
-        if let holder = reuploads.awaitedHolder(of: partition) {
+        if let holder = reuploads.awaitedHolders(of: partition).first {
             return failCut("broker \(holder) has older records")
         }
         if entry.failures.count > Self.cutFailuresMax { failCut(entry.failures.reason) }
@@ -238,7 +240,7 @@ package final class LogUploader {
     private func order(for entry: Entry, isBacklog: Bool) -> UploadSource.Order? {
         let (partition, previous) = (entry.partition, entry.partition.tier.log ?? RemoteLogState())
         guard let bounds = try? partition.bounds(currentEpoch: entry.epoch), !bounds.isBehindItsPast,
-            bounds.highWatermark >= previous.requiredEnd, reuploads.awaitedHolder(of: partition) == nil,
+            bounds.highWatermark >= previous.requiredEnd, reuploads.awaitedHolders(of: partition).isEmpty,
             let history = loop.image.history, let config = topics[partition.topicID]?.config.log
         else { return nil }
         var sizes = loop.remote.storage.sizes

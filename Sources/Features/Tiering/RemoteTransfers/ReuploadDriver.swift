@@ -5,11 +5,14 @@ import Partitions
 import Replicas
 import Vocabulary
 
-/// The leader's steps in a `Reupload`, apart from the upload itself.
+/// A replica's steps in a `Reupload`, apart from the upload itself.
 final class ReuploadDriver {
+    private static let reportWaitMs: Int64 = 3000
+
     private let loop: ControlEnvironment
     private let controller: ControllerClient
     private var submitting: Set<TopicIDPartition> = []
+    private var waitingSince: [TopicIDPartition: Instant] = [:]
 
     init(loop: ControlEnvironment, controller: ControllerClient) {
         (self.loop, self.controller) = (loop, controller)
@@ -20,29 +23,41 @@ final class ReuploadDriver {
         loop.image.remote.reupload(of: partition.key).map { min($0.end, partition.highWatermark) } ?? 0
     }
 
-    /// The other replica that may have records which neither this leader nor the bucket has. An upload would delete them.
-    func awaitedHolder(of partition: Partition) -> BrokerID? {
-        guard let holder = loop.image.remote.reupload(of: partition.key)?.holder, holder != loop.nodeID,
-            loop.image.partitions[partition.key]?.replicas.contains(holder) == true,
-            partition.reader?.startOffset ?? 0 > partition.tier.log?.evictableEnd ?? 0
-        else { return nil }
-        return holder
+    /// The replicas that may have records which neither this leader nor the bucket has. An upload would delete them.
+    func awaitedHolders(of partition: Partition) -> [BrokerID] {
+        guard let holders = loop.image.reuploadHolders(of: partition.key),
+            holders.start < partition.reader?.startOffset ?? 0
+        else { return [] }
+        return holders.brokers
     }
 
     /// The next periodic check repeats a command that has failed.
-    func advance(_ partition: Partition, in epoch: LeaderEpoch) {
-        guard let command = nextCommand(for: partition, epoch), submitting.insert(partition.key).inserted
-        else { return }
-        controller.submit(.remote(command)) { [unowned self] _ in submitting.remove(partition.key) }
+    func advance(_ partition: Partition) {
+        guard let command = nextCommand(for: partition), submitting.insert(partition.key).inserted else {
+            return
+        }
+        controller.submit(.remote(command)) { [unowned self] outcome in
+            submitting.remove(partition.key)
+            if case .reportStart = command, outcome.error == nil, partition.isLed { advance(partition) }
+        }
     }
 
-    private func nextCommand(for partition: Partition, _ epoch: LeaderEpoch) -> RemoteCommand? {
+    private func nextCommand(for partition: Partition) -> RemoteCommand? {
         let key = partition.key
+        let since = waitingSince.removeValue(forKey: key) ?? loop.now
         guard let reupload = loop.image.remote.reupload(of: key), let log = loop.image.remote[key],
-            let reader = partition.reader
+            let reader = partition.reader, let isr = loop.image.partitions[key]?.isr
         else { return nil }
-        if let holder = awaitedHolder(of: partition) {
-            return loop.image.partitions[key]?.isr.contains(holder) == true ? .electHolder(key, epoch) : nil
+        if let known = reupload.starts[loop.nodeID], reader.startOffset > max(known, log.evictableEnd) {
+            return .reportStart(key, loop.nodeID, reader.startOffset)
+        }
+        guard let epoch = partition.epochLed else { return nil }
+        if case let holders = awaitedHolders(of: partition), !holders.isEmpty {
+            // A follower may be about to report that it has no more than the leader.
+            waitingSince[key] = since
+            return holders.contains(where: isr.contains)
+                && loop.now.milliseconds(since: since) >= Self.reportWaitMs
+                ? .electHolder(key, epoch) : nil
         }
         if log.manifest == nil, reader.startOffset > log.start {
             return .trim(key, epoch, start: reader.startOffset)

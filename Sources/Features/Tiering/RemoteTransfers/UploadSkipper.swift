@@ -105,8 +105,27 @@ package final class UploadSkipper: RecordSkipper {
             completion(adjustment)
         }
         let deadline = loop.now.adding(milliseconds: Self.waitMaxMs)
-        loop.timers.schedule(at: deadline) { finish(.failure(.pending)) }
-        read(partition, from: leaderStart, until: deadline, finish)
+        var loss: RemoteError?
+        loop.timers.schedule(at: deadline) { [unowned self] in
+            // By now a broker that has just started knows whether the whole bucket is missing.
+            guard loss != nil, partition.tier.state.holdsEviction else {
+                return finish(.failure(loss ?? .pending))
+            }
+            if failureLine.occurred(at: loop.now) != nil {
+                loop.turn.log(
+                    .error,
+                    "A follower may have the only copy of records that its leader has evicted. It stays out of sync until the bucket returns or is reset.",
+                    partition.id.logFields)
+            }
+            completion.take()?(nil)
+        }
+        read(partition, from: leaderStart, until: deadline) { result in
+            guard case .failure(let error) = result, error.isDataLoss, let reader = partition.reader,
+                reader.endOffset < leaderStart,
+                reader.endOffset > max(reader.startOffset, partition.tier.logStart)
+            else { return finish(result) }
+            loss = error
+        }
     }
 
     /// Nil unless an election in this replica's absence may have given up acknowledged records of its log.

@@ -89,8 +89,6 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
                 if let partition = loop.schedule.partition(key) { remoteLogChanged(of: partition) }
             case .schedule, .source: break
             }
-            // Reads of the lost records fail until the leader has moved the log start.
-            if case .reupload(_, _?) = record { nextCheck = loop.now }
         }
     }
 
@@ -113,6 +111,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
                 ])
         }
         loop.schedule.requestRetention(in: partition)
+        if isRunning { uploader.advanceReupload(of: partition) }
     }
 
     // MARK: - RemoteTier
@@ -170,6 +169,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
                 partition.tier.holdEviction(holdsEviction)
                 if partition.tier.needsTrim { loop.schedule.requestRetention(in: partition) }
                 tiered.append(partition)
+                uploader.advanceReupload(of: partition)
                 if topic.config.log.tiering?.downloads == true { downloading.append(partition) }
                 guard partition.isLed else { continue }
                 uploader.check(partition)

@@ -82,16 +82,20 @@ extension TieringFeature {
                 )
             }
         }
-        let reuploads = Dictionary(grouping: image.remote.reuploadingPartitions) {
-            image.remote.reupload(of: $0)?.holder ?? .none
+        var waiting: [BrokerID: [TopicIDPartition]] = [:]
+        for key in image.remote.reuploadingPartitions {
+            guard let holders = image.reuploadHolders(of: key)?.brokers, let state = image.partitions[key],
+                holders.count == 1 || !holders.contains(state.leader)
+            else { continue }
+            waiting[holders[0], default: []].append(key)
         }
-        for (holder, keys) in reuploads.sorted(by: { $0.key < $1.key }) {
+        for (holder, keys) in waiting.sorted(by: { $0.key < $1.key }) {
             let first = "\(image.topic(keys[0].topic)?.name ?? "")-\(keys[0].partition)"
             add(
                 "unfinished_reupload",
                 "The bucket was reset, and broker \(holder) may have the only copy of the oldest records of \(first)\(keys.count > 1 ? " and other partitions" : "").",
                 remedy:
-                    "Keep that broker running and healthy until it has uploaded them. If it is permanently gone, 'needletail cluster drain \(holder)' gives them up."
+                    "Keep that broker running and healthy until it has uploaded them. To give them up, use 'needletail topic trim', or 'needletail cluster unregister \(holder)' if it is permanently gone."
             )
         }
         let schedule = image.remote.schedule

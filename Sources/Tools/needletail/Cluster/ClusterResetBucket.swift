@@ -34,14 +34,15 @@ struct ClusterResetBucket: ParsableCommand {
 
     func run() throws {
         let session = try AdminSession(connection)
-        // One broker with a mistyped URL must not decide for all.
-        try send(validateOnly: true, to: session.refresh().brokers.keys.sorted().map { .broker($0) }, session)
+        try validate(session)
         if !dryRun {
             guard yes || Confirmation.hasTerminal else {
                 throw ValidationError("This loses records permanently; add --yes.")
             }
             if !yes {
                 try connection.target().confirm("This gives up the records that were only in the bucket")
+                // A leader may have changed meanwhile.
+                try validate(session)
             }
             try send(validateOnly: false, to: [.any], session)
             if (try? VersionSurvey(session))?.finalized ?? 0 < MetadataVersion.reuploads.rawValue {
@@ -54,6 +55,11 @@ struct ClusterResetBucket: ParsableCommand {
         print(
             dryRun
                 ? "no broker finds the old bucket" : "reset the bucket; the leaders upload their local logs")
+    }
+
+    /// One broker with a mistyped URL must not decide for all.
+    private func validate(_ session: AdminSession) throws {
+        try send(validateOnly: true, to: session.refresh().brokers.keys.sorted().map { .broker($0) }, session)
     }
 
     private func send(validateOnly: Bool, to targets: [AdminRoute], _ session: AdminSession) throws {
