@@ -11,6 +11,8 @@ package struct Indirect<Value: Sendable>: Sendable {
 
     package init(wrappedValue: Value? = nil) { storage = wrappedValue.map(Storage.value) ?? .empty }
 
+    package var isSet: Bool { if case .empty = storage { false } else { true } }
+
     package var wrappedValue: Value? {
         get { if case .value(let value) = storage { value } else { nil } }
         set { self = Indirect(wrappedValue: newValue) }

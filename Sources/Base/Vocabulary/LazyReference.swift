@@ -12,6 +12,12 @@ package struct LazyReference<Instance: AnyObject & Sendable>: ~Copyable, Sendabl
         Self.instance(at: address.load(ordering: .acquiring))?.takeUnretainedValue()
     }
 
+    /// Needs no retain, because the instance is never replaced.
+    @inline(__always)
+    package func read<Value>(_ body: (Instance) -> Value) -> Value? {
+        Self.instance(at: address.load(ordering: .acquiring))?._withUnsafeGuaranteedRef(body)
+    }
+
     /// - Returns: the instance that was stored first.
     package func storeIfNil(_ instance: Instance) -> Instance {
         let new = Unmanaged.passRetained(instance)

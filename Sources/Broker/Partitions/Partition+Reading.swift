@@ -31,7 +31,10 @@ extension Partition {
         /// Set when the reader's last epoch is not ours: where the common history ends (KIP-595).
         package var diverging: (epoch: LeaderEpoch, endOffset: Offset)?
 
-        package init(error: ErrorCode = .none, message: String = "") {
+        @inline(__always)
+        package init() {}
+
+        package init(error: ErrorCode, message: String = "") {
             self.error = error
             self.message = message
         }
@@ -58,12 +61,12 @@ extension Partition {
         currentEpoch: LeaderEpoch, lastFetchedEpoch: LeaderEpoch = .unknown, followerWillDo: Bool = false,
         requiresISR: Bool = false
     ) -> Read {
-        var read = Read()
-        let (error, reader, leaderEpoch, hasRemoteLog) = withReader { state, reader in
-            read.highWatermark = state.highWatermark
+        let (error, reader, leaderEpoch, highWatermark, hasRemoteLog) = withReader { state, reader in
             let allowsFollower = followerWillDo && (state.membership.isInSync || !requiresISR)
-            return (state.error(id, epoch: currentEpoch, allowsFollower: allowsFollower), reader, state.leaderEpoch, state.tier.isUsed)
+            return (state.error(id, epoch: currentEpoch, allowsFollower: allowsFollower), reader, state.leaderEpoch, state.highWatermark, state.tier.isUsed)
         }
+        var read = Read()
+        read.highWatermark = highWatermark
         if let error {
             read = Read(error: error.code, message: error.message)
         } else {
@@ -72,7 +75,7 @@ extension Partition {
         }
         // Followers replicate the local log only.
         if hasRemoteLog || read.error == .offsetOutOfRange, isolation != .logEnd { includeRemoteLog(in: &read, from: offset, currentEpoch) }
-        return read
+        return consume read
     }
 
     private func includeRemoteLog(in read: inout Read, from offset: Offset, _ currentEpoch: LeaderEpoch) {

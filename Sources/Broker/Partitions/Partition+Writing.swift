@@ -5,18 +5,21 @@ package import Vocabulary
 /// Decides which thread may write. A method whose name ends in `OnLoop` returns nil, with nothing changed, if another
 /// thread must call its blocking twin.
 extension Partition {
-    /// Boxed, because few appends have one.
-    package indirect enum Writeback: Sendable {
+    package enum Writeback: Sendable {
         case range(FileRange)
         /// The tail must be written first.
         case tail(UnwrittenTails.Entry)
     }
 
     package struct Appended: Sendable {
-        /// If nil, each item has its own outcome.
-        package var failure: Failure?
-        package var sync: SyncRequest?
-        package var writeback: Writeback?
+        /// Few appends have any of these, and each would cost every copy a retain.
+        private struct Details {
+            var failure: Failure?
+            var sync: SyncRequest?
+            var writeback: Writeback?
+        }
+
+        @Indirect private var details: Details?
         package var wake: LoopMask = 0
         /// The loops whose followers wait for records.
         package var followers: LoopMask = 0
@@ -30,8 +33,25 @@ extension Partition {
         /// A follower has appended only the batches before an invalid one.
         package var isPartial: Bool = false
 
-        package init(failure: Failure? = nil) { self.failure = failure }
+        package init() {}
+        package init(failure: Failure) { self.failure = failure }
         init(_ code: ErrorCode, _ message: String) { failure = Failure(code: code, message: message) }
+
+        /// If nil, each item has its own outcome.
+        package var failure: Failure? {
+            get { _details.isSet ? details?.failure : nil }
+            set { details = Details(failure: newValue, sync: sync, writeback: writeback) }
+        }
+
+        package var sync: SyncRequest? {
+            get { _details.isSet ? details?.sync : nil }
+            set { details = Details(failure: failure, sync: newValue, writeback: writeback) }
+        }
+
+        package var writeback: Writeback? {
+            get { _details.isSet ? details?.writeback : nil }
+            set { details = Details(failure: failure, sync: sync, writeback: newValue) }
+        }
     }
 
     package struct Synced: Sendable {

@@ -116,7 +116,7 @@ struct ReplicaLog {
             // Waiters were woken when it went offline. One that registered now would wait for its timeout.
             result.failure = partition.refusalToWrite(inSyncMin: 0)
         }
-        return result
+        return consume result
     }
 
     /// The same for a follower.
@@ -149,7 +149,7 @@ struct ReplicaLog {
         }
         result.wake = partition.withState { $0.follow(highWatermark: highWatermark, logEnd: log.endOffset) }
         _ = publish(log, of: partition, since: before, &result, isUrgent: !catchesUp, loop, mayWait: mayWait)
-        return result
+        return consume result
     }
 
     /// How many bytes the journal is expected to take. The state is `inout` to avoid a copy.
@@ -210,7 +210,9 @@ struct ReplicaLog {
         if write == nil { unsyncedBytes += Int(max(0, log.sizeBytes - before.bytes)) }
         result.needsSync = !mayWait && !isSyncing
         do {
-            if mayWait { result.sync = try nextSync(of: partition, loop, isAwaited: delaysCommits) }
+            if mayWait, let sync = try nextSync(of: partition, loop, isAwaited: delaysCommits) {
+                result.sync = sync
+            }
         } catch {
             // The tail could not be written. The records stay, and commit when `TailWriter` has retried.
             if !error.isResourceShortage { result.failure = partition.failure(.disk(error)) }

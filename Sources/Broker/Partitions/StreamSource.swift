@@ -83,10 +83,11 @@ package struct StreamSource {
         return true
     }
 
+    /// `mutating` only saves the caller a copy.
     /// - Returns: the loops to wake, or nil if the partition must return to Fetch.
-    package func acknowledge(_ report: FollowerReport, at now: Instant) -> UInt64? {
+    package mutating func acknowledge(_ report: FollowerReport, at now: Instant) -> UInt64? {
         guard report.durable <= report.end, report.end <= next else { return nil }
-        return partition.withState { state in
+        return partition.withState { [follower, terms] state in
             guard state.streams(to: follower, in: terms.epoch) else { return nil }
             // The partition may have returned to Fetch, whose newer report came first on its own connection.
             if state.leader?.hasNewerReport(than: report, of: follower) == true { return 0 }

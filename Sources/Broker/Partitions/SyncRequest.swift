@@ -82,6 +82,7 @@ package enum SyncOwner: Sendable {
 
 extension SyncOwner {
     /// The log directory that was as quick as that. Where there is a journal, that tells: files are synced in bulk.
+    @inline(__always)
     private var measured: BrokerDisk? {
         switch self {
         case .journal(let disk, _): disk
@@ -90,6 +91,7 @@ extension SyncOwner {
         }
     }
 
+    @inline(__always)
     private var activity: FsyncActivity? {
         switch self {
         case .journal(let disk, _): disk.fsyncs

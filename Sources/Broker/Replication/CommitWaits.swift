@@ -76,6 +76,8 @@ final class CommitWaits {
 
     var count: Int { queues.values.reduce(0) { $0 + $1.entries.count - $1.timedOutCount } }
 
+    var isEmpty: Bool { queues.isEmpty }
+
     func hasWaits(on partition: Partition) -> Bool {
         !queues.isEmpty && queues[ObjectKey(partition)] != nil
     }

@@ -11,13 +11,13 @@ final class JournalWriter {
     private struct Wait {
         let write: UInt64
         let partition: Partition
-        /// It begins after the write, so that it delays no acknowledgement of these records.
-        let writeback: Partition.Writeback?
     }
 
     private let loop: LoopEnvironment
     private var durable: WorkList<Partition> = WorkList()
     private var waits: [Wait] = []
+    /// Each begins after its write, so that it delays no acknowledgement of these records.
+    private var writebacks: [(wait: Wait, writeback: Partition.Writeback)] = []
     /// The disks with appends since the last `writeAll`.
     private var appendedTo: [BrokerDisk] = []
 
@@ -26,7 +26,8 @@ final class JournalWriter {
     /// Also for records that the journal did not take. It may then need to grow.
     func add(_ partition: Partition, _ appended: Partition.Appended) {
         if let write = appended.journalWrite {
-            waits.append(Wait(write: write, partition: partition, writeback: appended.writeback))
+            waits.append(Wait(write: write, partition: partition))
+            if let writeback = appended.writeback { writebacks.append((waits[waits.count - 1], writeback)) }
         }
         add(partition.disk)
     }
@@ -63,14 +64,29 @@ final class JournalWriter {
     }
 
     func takeDurable(on disk: BrokerDisk, upTo write: UInt64) -> [Partition] {
-        waits.removeAll { wait in
+        var kept = 0
+        for index in waits.indices {
+            if waits[index].write <= write, waits[index].partition.disk === disk {
+                durable.append(waits[index].partition)
+            } else {
+                if kept < index { waits.swapAt(kept, index) }
+                kept += 1
+            }
+        }
+        waits.removeLast(waits.count - kept)
+        if !writebacks.isEmpty { beginWritebacks(on: disk, upTo: write) }
+        return durable.take()
+    }
+
+    private func beginWritebacks(on disk: BrokerDisk, upTo write: UInt64) {
+        writebacks.removeAll { wait, writeback in
             guard wait.partition.disk === disk, wait.write <= write else { return false }
-            durable.append(wait.partition)
-            if case .range(let range) = wait.writeback { loop.turn.emit(.writeBack(range)) }
-            if case .tail(let entry) = wait.writeback { loop.post(.control(DiskEvent.tailFull(entry))) }
+            switch writeback {
+            case .range(let range): loop.turn.emit(.writeBack(range))
+            case .tail(let entry): loop.post(.control(DiskEvent.tailFull(entry)))
+            }
             return true
         }
-        return durable.take()
     }
 
     /// A journal that cannot grow for lack of space keeps its size.

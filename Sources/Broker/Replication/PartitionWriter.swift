@@ -9,13 +9,23 @@ package import Vocabulary
 
 /// A part of a data loop that waits for partitions, other than through `PartitionWriter.awaitCommit`.
 package protocol PartitionObserver: AnyObject {
+    /// False while no partition concerns it.
+    var isObserving: Bool { get }
+
     /// The high watermark or the durable offset has moved, or the replica's role has changed.
     func partitionAdvanced(_ partition: Partition)
+    /// A requirement, so that the loop runs without a dynamic call for each partition.
+    func partitionsAdvanced(_ partitions: [Partition])
     /// The logs have new records for followers.
     func logsGrew(_ partitions: [Partition])
 }
 
 extension PartitionObserver {
+    package func partitionsAdvanced(_ partitions: [Partition]) {
+        guard isObserving else { return }
+        for partition in partitions { partitionAdvanced(partition) }
+    }
+
     package func logsGrew(_ partitions: [Partition]) {}
 }
 
@@ -192,7 +202,13 @@ package final class PartitionWriter {
                 let partitions = grown.take(for: loop.id)
                 for observer in observers { observer.value.logsGrew(partitions) }
             } else {
-                for partition in advanced.take(for: loop.id) { partitionAdvanced(partition) }
+                let partitions = advanced.take(for: loop.id)
+                if !commits.isEmpty {
+                    for partition in partitions where commits.hasWaits(on: partition) {
+                        completeCommits(on: partition)
+                    }
+                }
+                for observer in observers { observer.value.partitionsAdvanced(partitions) }
             }
         }
     }
@@ -202,11 +218,6 @@ package final class PartitionWriter {
         while let id = advanced.firstLoop {
             loop.post(Mail(LogProgress.advanced(advanced.take(for: id)), to: id))
         }
-    }
-
-    private func partitionAdvanced(_ partition: Partition) {
-        if commits.hasWaits(on: partition) { completeCommits(on: partition) }
-        for observer in observers { observer.value.partitionAdvanced(partition) }
     }
 
     private func completeCommits(on partition: Partition) {

@@ -38,7 +38,7 @@ struct Boundaries: Sendable {
         let excess = recent.count + fresh.count - Self.recentMax
         // Half of them go at a time, so that it costs nothing per batch.
         if excess > 0 { recent.removeFirst(min(recent.count, max(excess, Self.recentMax / 2))) }
-        recent.append(contentsOf: fresh.suffix(Self.recentMax))
+        for index in max(0, fresh.count - Self.recentMax)..<fresh.count { recent.append(fresh[index]) }
     }
 
     mutating func remember(_ offset: Offset, segmentBase: Offset, position: Int64) {

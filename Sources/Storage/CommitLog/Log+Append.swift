@@ -53,7 +53,7 @@ extension Log {
         do {
             try appendAtomically(target, now) { writer throws(DiskError) in
                 for index in items.indices {
-                    if let outcome = sequencer.check(items[index], for: topicPartition, config, now: now) {
+                    if let outcome = sequencer.check(&items[index], for: topicPartition, config, now: now) {
                         items[index].outcome = outcome
                         continue
                     }
@@ -176,7 +176,7 @@ extension Log {
         case .tailIfPossible(let wanted): budget = wanted
         case .file: break
         }
-        if byteCount > 0 {
+        if byteCount > 0, active.size + Int64(byteCount) > active.reservedUpTo {
             active.preallocate(for: byteCount, config, tail: budget, checkpoints?.space, disk)
         }
         return budget.flatMap { active.tailHasRoom(for: byteCount, $0) ? $0 : nil }

@@ -121,14 +121,7 @@ package final class Log: @unchecked Sendable {
     /// For appends and rolls. The cost does not depend on the number of older segments.
     func publishGrowth(_ appended: [Boundaries.Recent] = []) {
         publishTransactions()
-        let segment = active
-        if reader.grew(
-            segment.file, size: segment.size, endOffset: endOffset, maxTimestamp: segment.maxTimestamp,
-            by: appended,
-            epochs: sequencer.epochs)
-        {
-            return
-        }
+        if reader.grew(active, endOffset: endOffset, by: appended, epochs: sequencer.epochs) { return }
         let newest = segments.indices.dropFirst(reader.segmentCount - 1).map(segments.view)
         if !reader.rolled(newest, epochs: sequencer.epochs, appended: appended) {
             publish(appended: appended)

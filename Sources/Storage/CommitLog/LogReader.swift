@@ -145,17 +145,10 @@ package final class LogReader: Sendable {
 extension LogReader {
     /// The active segment has grown by these batches.
     /// - Returns: false when another one is the active one by now: then all is to be shown.
-    func grew(
-        _ active: SegmentFile, size: Int64, endOffset: Offset, maxTimestamp: Int64, by batches: [Boundaries.Recent],
-        epochs: LeaderEpochs
-    ) -> Bool {
+    @inline(__always)
+    func grew(_ active: Segment, endOffset: Offset, by batches: [Boundaries.Recent], epochs: LeaderEpochs) -> Bool {
         view.withLock { view in
-            let last = view.segments.count - 1
-            guard view.segments[last].log == active.id else { return false }
-            view.segments[last].file = active
-            view.segments[last].size = size
-            view.segments[last].endOffset = endOffset
-            view.segments[last].maxTimestamp = maxTimestamp
+            guard view.segments[view.segments.count - 1].grow(to: active, endOffset: endOffset) else { return false }
             view.places.append(batches)
             view.epochs = epochs
             return true

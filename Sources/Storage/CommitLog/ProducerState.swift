@@ -4,9 +4,14 @@ import Vocabulary
 /// One batch that a producer appended, for answering its repetition.
 struct ProducerBatch: Equatable, Sendable {
     var lastSequence: Int32
-    var lastOffset: Int64
     var offsetDelta: Int32
+    var lastOffset: Int64
     var timestamp: Int64
+
+    /// The fields are in the order that needs no padding.
+    init(lastSequence: Int32, lastOffset: Int64, offsetDelta: Int32, timestamp: Int64) {
+        (self.lastSequence, self.lastOffset, self.offsetDelta, self.timestamp) = (lastSequence, lastOffset, offsetDelta, timestamp)
+    }
 
     static let none = ProducerBatch(lastSequence: -1, lastOffset: -1, offsetDelta: 0, timestamp: -1)
 

@@ -94,7 +94,7 @@ struct ProducerStates: Equatable, Sendable {
         }
         if case .marker(let marker, let hasOwnEpoch) = transaction { return check(header, marker, hasOwnEpoch, state, partition) }
         if let verdict = checkTransaction(header, transaction, state, partition) { return verdict }
-        if state == nil, states.count >= Self.countLimit {
+        if states.count >= Self.countLimit, state == nil {
             return .refused(.notEnoughReplicas, "\(partition) has reached the limit of \(states.count) recently active producers. Retry later, and reuse producers")
         }
         guard let state, header.baseSequence >= 0, state.epoch >= 0 else { return .accepted }
@@ -166,15 +166,21 @@ struct ProducerStates: Equatable, Sendable {
 
     /// - Parameter previous: receives the producer's state before the batch.
     mutating func note(_ header: BatchHeader, _ marker: TransactionMarker?, now: Timestamp, previous: inout ProducerState?) -> TransactionChange? {
-        var change: TransactionChange?
         if states.count >= roomEnds, states[header.producerID] == nil {
             _ = expire(now: now, limit: Self.repetitionsEndMs)
             hasReachedCountMax = true
             roomEnds = max(Self.countMax, states.count + Self.countMax / 4)
         }
-        let index = states.index(forKey: header.producerID)
-        previous = index.map { states.values[$0] }
-        var state = previous ?? ProducerState()
+        guard let index = states.index(forKey: header.producerID) else {
+            previous = nil
+            return Self.note(header, marker, now: now, in: &states[header.producerID, default: ProducerState()])
+        }
+        previous = states.values[index]
+        return Self.note(header, marker, now: now, in: &states.values[index])
+    }
+
+    private static func note(_ header: BatchHeader, _ marker: TransactionMarker?, now: Timestamp, in state: inout ProducerState) -> TransactionChange? {
+        var change: TransactionChange?
         let beginsEpoch = header.producerEpoch > state.epoch
         let isNew = state.epoch < 0
         if header.producerEpoch != state.epoch { state.begin(epoch: header.producerEpoch) }
@@ -202,7 +208,6 @@ struct ProducerStates: Equatable, Sendable {
                     lastSequence: header.lastSequence, lastOffset: header.lastOffset,
                     offsetDelta: header.lastOffsetDelta, timestamp: header.maxTimestamp))
         }
-        if let index { states.values[index] = state } else { states[header.producerID] = state }
         return change
     }
 

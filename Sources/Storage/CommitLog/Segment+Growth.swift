@@ -16,9 +16,9 @@ extension Segment {
         if wasCut || used + Int64(header.sizeInBytes) > min(config.segmentBytes, Int64(Int32.max)) {
             return true
         }
-        let indexBytesMax = Int(max(config.segmentIndexBytes, 64))
-        if index.count * OffsetEntry.byteCount >= indexBytesMax
-            || (times.count + 1) * TimeEntry.byteCount > indexBytesMax
+        let (counts, indexBytesMax) = (indexes.counts, Int(max(config.segmentIndexBytes, 64)))
+        if counts.offsets * OffsetEntry.byteCount >= indexBytesMax
+            || (counts.times + 1) * TimeEntry.byteCount > indexBytesMax
         {
             return true
         }

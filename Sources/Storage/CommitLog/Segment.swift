@@ -203,8 +203,9 @@ final class Segment {
     }
 
     var mark: Mark {
-        Mark(
-            size: size, indexCount: index.count, timesCount: times.count, abortedCount: abortedCount, bytesSinceEntry: bytesSinceEntry,
+        let counts = indexes.counts
+        return Mark(
+            size: size, indexCount: counts.offsets, timesCount: counts.times, abortedCount: counts.aborted, bytesSinceEntry: bytesSinceEntry,
             maxTimestamp: maxTimestamp, maxTimestampOffset: maxTimestampOffset,
             firstTimestamp: firstTimestamp,
             lastTimeEntry: lastTimeEntry)

@@ -42,6 +42,15 @@ final class SegmentIndexes: Sendable {
     /// Nil if it was never used. It then has no entries, since an existing file is opened with its segment.
     var usedAborted: AbortedIndex? { abortedIndex.load() }
 
+    /// Read for every append.
+    @inline(__always)
+    var counts: (offsets: Int, times: Int, aborted: Int) {
+        (
+            offsetIndex.read { $0.count } ?? offsets.count, timeIndex.read { $0.count } ?? times.count,
+            abortedIndex.read { $0.count } ?? 0
+        )
+    }
+
     /// The files that are open.
     var files: [FileID] {
         [offsetIndex.load()?.file, timeIndex.load()?.file, usedAborted?.file].compactMap { $0 }

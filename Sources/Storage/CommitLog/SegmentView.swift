@@ -18,6 +18,14 @@ struct SegmentView: Sendable {
     var index: OffsetIndex { indexes.offsets }
     var times: TimeIndex { indexes.times }
     var path: String { LogPaths.file(directory, baseOffset, ".log") }
+
+    /// - Returns: false if this is the view of another segment.
+    mutating func grow(to segment: Segment, endOffset: Offset) -> Bool {
+        guard log == segment.log else { return false }
+        if file.tail !== segment.tail { file = segment.file }
+        (size, self.endOffset, maxTimestamp) = (segment.size, endOffset, segment.maxTimestamp)
+        return true
+    }
 }
 
 extension Segment {

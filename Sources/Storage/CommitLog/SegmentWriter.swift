@@ -24,8 +24,8 @@ final class SegmentWriter {
 
     func begin() {
         pieces.removeAll(keepingCapacity: true)
-        written.removeAll(keepingCapacity: true)
-        staged.removeAll(keepingCapacity: staged.count <= 16)
+        if !written.isEmpty { written.removeAll(keepingCapacity: true) }
+        if !staged.isEmpty { staged.removeAll(keepingCapacity: staged.count <= 16) }
         boundaries.removeAll(keepingCapacity: boundaries.count <= 128)
         (stagedBytes, writtenBytes) = (0, 0)
     }
@@ -68,7 +68,8 @@ final class SegmentWriter {
             segment: segment.baseOffset,
             position: segment.size, byteCount: stagedBytes, isContinuous: false)
         written.append((entry, range))
-        for header in staged {
+        for index in staged.indices {
+            let header = staged[index]
             segment.note(header, at: segment.size, interval: indexInterval)
             boundaries.append(
                 .init(lastOffset: header.lastOffset, baseOffset: header.baseOffset, position: segment.size))

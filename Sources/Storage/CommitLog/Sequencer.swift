@@ -49,8 +49,11 @@ struct Sequencer {
         (epochs, epochsChangedFrom) = (savepoint.epochs, savepoint.epochsChangedFrom)
     }
 
+    /// Changes nothing. Without `mutating` and `inout`, the log would copy both structs for each batch.
     /// - Returns: nil if the batch may be appended next, and otherwise its outcome.
-    func check(_ item: AppendItem, for partition: TopicPartition, _ config: LogConfig, now: Timestamp)
+    mutating func check(
+        _ item: inout AppendItem, for partition: TopicPartition, _ config: LogConfig, now: Timestamp
+    )
         -> AppendOutcome?
     {
         if config.isMirror || item.header.isMirrored,
@@ -73,7 +76,7 @@ struct Sequencer {
     }
 
     /// Writes the next offset and the leader epoch into the batch.
-    func assignOffsets(to item: inout AppendItem, in epoch: LeaderEpoch) {
+    mutating func assignOffsets(to item: inout AppendItem, in epoch: LeaderEpoch) {
         (item.header.baseOffset, item.header.partitionLeaderEpoch) = (endOffset.value, epoch.value)
         stamp(item.bytes, baseOffset: endOffset.value, leaderEpoch: epoch.value)
         let hasAppendTime = item.header.timestampType == .logAppendTime

@@ -224,8 +224,9 @@ package final class Journal: Sendable {
             return (state.filling, state.number)
         }
         guard let reserved else { return nil }
-        for (entry, range) in entries {
-            space = UnsafeMutableRawBufferPointer(rebasing: space[JournalFormat.put(entry, pieces[range], into: space)...])
+        for index in entries.indices {
+            let count = JournalFormat.put(entries[index].entry, pieces, entries[index].pieces, into: space)
+            space = UnsafeMutableRawBufferPointer(rebasing: space[count...])
         }
         reserved.buffer.endReservation()
         return reserved.number

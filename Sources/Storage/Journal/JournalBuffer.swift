@@ -13,6 +13,8 @@ final class JournalBuffer: @unchecked Sendable {
     private let openReservations = Atomic(0)
     /// Consecutive writes that a quarter of the memory would have held.
     private var smallWrites = 0
+    /// The zeros of the last write's padding. A write of a similar size leaves most of them in place.
+    private var zeros: Range<Int> = 0..<0
 
     init() { memory = Self.allocate(64 << 10) }
 
@@ -36,6 +38,7 @@ final class JournalBuffer: @unchecked Sendable {
         if needed > memory.count {
             outgrown.append((memory, count))
             memory = Self.allocate(max(needed, 2 * memory.count))
+            zeros = 0..<0
         }
         openReservations.add(1, ordering: .relaxed)
         count += byteCount
@@ -60,8 +63,11 @@ final class JournalBuffer: @unchecked Sendable {
         if !outgrown.isEmpty { moveOutgrownBytes() }
         smallWrites = count > memory.count / 4 ? 0 : smallWrites + 1
         let end = JournalFormat.roundedUp(count)
-        UnsafeMutableRawBufferPointer(rebasing: memory[count..<end]).initializeMemory(as: UInt8.self, repeating: 0)
-        if end - count >= JournalFormat.sizeStampBytes {
+        let padding = count..<(end - count >= JournalFormat.sizeStampBytes ? end - JournalFormat.sizeStampBytes : end)
+        let dirty = zeros.upperBound == padding.upperBound ? count..<max(count, zeros.lowerBound) : padding
+        UnsafeMutableRawBufferPointer(rebasing: memory[dirty]).initializeMemory(as: UInt8.self, repeating: 0)
+        zeros = padding
+        if padding.upperBound < end {
             JournalFormat.putSizeStamp(fileSize, id, atEndOf: UnsafeMutableRawBufferPointer(rebasing: memory[..<end]))
         }
         let content = UnsafeRawBufferPointer(rebasing: memory[JournalFormat.writeHeaderBytes..<count])
@@ -74,6 +80,7 @@ final class JournalBuffer: @unchecked Sendable {
     /// The file's first blocks, which both tell where the tail is: one may rot.
     func fill(with tail: JournalFormat.Tail, fileSize: Int64) -> UnsafeRawBufferPointer {
         let blocks = UnsafeMutableRawBufferPointer(rebasing: memory[..<Int(JournalFormat.firstWrite)])
+        zeros = 0..<0
         blocks.initializeMemory(as: UInt8.self, repeating: 0)
         JournalFormat.put(tail, into: blocks)
         JournalFormat.put(tail, into: UnsafeMutableRawBufferPointer(rebasing: blocks[JournalFormat.blockBytes...]))

@@ -110,18 +110,20 @@ enum JournalFormat {
 
     /// Writes an entry with its batches.
     /// - Returns: the number of bytes written.
-    static func put(_ entry: JournalEntry, _ pieces: ArraySlice<UnsafeRawBufferPointer>, into out: UnsafeMutableRawBufferPointer) -> Int {
+    @inline(__always)
+    static func put(_ entry: JournalEntry, _ pieces: [UnsafeRawBufferPointer], _ range: Range<Int>, into out: UnsafeMutableRawBufferPointer) -> Int {
+        let (expected, byteCount) = (entry.byteCount, range.reduce(0) { $0 + pieces[$1].count })
+        invariant(byteCount == expected, "journal entry size mismatch: expected \(expected) bytes, got \(byteCount)")
         var at = put(entry, into: out)
-        let byteCount = pieces.reduce(0) { $0 + $1.count }
-        invariant(byteCount == entry.byteCount, "journal entry size mismatch: expected \(entry.byteCount) bytes, got \(byteCount)")
-        for piece in pieces {
-            UnsafeMutableRawBufferPointer(rebasing: out[at..<at + piece.count]).copyMemory(from: piece)
-            at += piece.count
+        for index in range {
+            UnsafeMutableRawBufferPointer(rebasing: out[at..<at + pieces[index].count]).copyMemory(from: pieces[index])
+            at += pieces[index].count
         }
         return at
     }
 
     /// - Returns: how many bytes it took; the batches follow.
+    @inline(__always)
     static func put(_ entry: JournalEntry, into out: UnsafeMutableRawBufferPointer) -> Int {
         out.put(entry.topicID, at: 0)
         out.put(UInt32(bitPattern: entry.partition.partition), at: 16)

@@ -130,6 +130,8 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
 
     // MARK: - Waiting
 
+    package var isObserving: Bool { watches.consumerCount + watches.followerCount > 0 }
+
     package func partitionAdvanced(_ partition: Partition) {
         if watches.hasFollowers(of: partition) { writer.wakeFollowers(loop.id.bit, of: partition) }
         if watches.consumerCount > 0 { resume(woken: watches.wakeConsumers(of: partition)) }

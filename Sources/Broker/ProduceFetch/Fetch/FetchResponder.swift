@@ -75,7 +75,7 @@ final class FetchResponder {
     private func count(_ bytes: Int, from partition: Partition, for wait: FetchWait) {
         if wait.set.follower != nil { return loop.traffic(of: partition).addReplicated(bytes) }
         loop.traffic(of: partition).addFetched(bytes)
-        loop.traffic(of: wait.context, on: wait.connection).addFetched(bytes)
+        loop.traffic(ofClient: wait.context.clientID, on: wait.connection).addFetched(bytes)
         // A coordinator that measures lag is not a consumer.
         if wait.context.origin.kind == .peer {
             guard case .forwarded = wait.context.origin.proof else { return }

@@ -71,7 +71,7 @@ final class PartitionReader {
         {
             (read.preferredReplica, read.slice, read.lookUp, read.isRemote) = (replica, nil, nil, false)
         }
-        guard var lookUp = read.lookUp else { return read }
+        guard var lookUp = read.lookUp else { return consume read }
         if wait.minBytes > 1 { lookUp.verified = wait.verified[slot] }
         lookUp.findsNextOffset = cursor.isStreaming
         var outcome = Result(running: lookUp, mayWait: false)

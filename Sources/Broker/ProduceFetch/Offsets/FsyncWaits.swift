@@ -61,8 +61,9 @@ final class FsyncWaits: PartitionObserver {
         }
     }
 
+    var isObserving: Bool { !isEmpty }
+
     func partitionAdvanced(_ partition: Partition) {
-        if isEmpty { return }
         // `isPending` also renews the wake-up for the waits that remain.
         while let (place, wait) = waits.first(for: partition), !wait.sync.isPending(waking: loop.id) {
             waits.remove(place)

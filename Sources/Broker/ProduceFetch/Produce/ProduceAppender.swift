@@ -67,9 +67,9 @@ final class ProduceAppender {
             if let last = batches.last?.pending, last.acks == 0, last.mayFail { last.connection.beginAlone() }
             return unqueued.append((partition, batches))
         }
-        for (item, place) in zip(staging.groups[index].items, places) {
-            let pending = staging.pendings[place.pending]
-            record(item, appended, on: partition, in: pending, place.result)
+        for item in places.indices {
+            let (place, pending) = (places[item], staging.pendings[places[item].pending])
+            record(staging.groups[index].items[item], appended, on: partition, in: pending, place.result)
             // The failure closes the connection, so its later requests must have no effect.
             if appended.failure != nil, pending.acks == 0 {
                 staging.end = min(staging.end, place.pending + 1)
@@ -130,7 +130,8 @@ final class ProduceAppender {
             (pending.results[result].baseOffset, pending.results[result].appendTime) = (base, time ?? .none)
             loop.counters.produceBytes += UInt64(item.bytes.count)
             loop.traffic(of: partition).addProduced(item.bytes.count)
-            loop.traffic(of: pending.context, on: pending.connection).addProduced(item.bytes.count)
+            loop.traffic(ofClient: pending.context.clientID, on: pending.connection).addProduced(
+                item.bytes.count)
             loop.traffic(of: pending.context, on: pending.connection, in: partition)?.addProduced(
                 item.bytes.count)
             loop.counters.produceRecords += UInt64(max(0, item.header.recordCount))

@@ -61,9 +61,11 @@ package final class ReplicaFetcher: PartitionObserver {
 
     // MARK: - Requests
 
+    package var isObserving: Bool { !assignments.isEmpty }
+
     /// The leader must learn the new durable offset.
     package func partitionAdvanced(_ partition: Partition) {
-        if assignments.isEmpty || streams[partition]?.acknowledge(partition) == true { return }
+        if streams[partition]?.acknowledge(partition) == true { return }
         guard !partition.isLed, let session = assignments[partition.key] else { return }
         session.durableMoved(partition.key)
         if session.pacer.isHolding {

@@ -199,7 +199,7 @@ final class LeaderStream: FrameReceiver {
             write(LeaderFrame(kind: .update, slot: member.slot, progress: progress), recordBytes: byteCount)
             member.sent = progress
         }
-        if let slice {
+        if let slice = slice.take() {
             connection.output.append(slice, of: member.source.partition)
             window.didQueue(byteCount)
             member.traffic.addReplicated(byteCount)

@@ -36,13 +36,18 @@ package final class LeaderStreams: PartitionObserver {
         for stream in streams.suffix(all ? streams.count : streams.count / 2) { stream.close() }
     }
 
+    package var isObserving: Bool { !streams.isEmpty }
+
     package func partitionAdvanced(_ partition: Partition) {
-        if streams.isEmpty { return }
         for stream in streams where stream.partitionChanged(ObjectKey(partition)) { scheduleRound() }
     }
 
     package func logsGrew(_ partitions: [Partition]) {
-        for partition in partitions { partitionAdvanced(partition) }
+        for stream in streams {
+            for index in partitions.indices where stream.partitionChanged(ObjectKey(partitions[index])) {
+                scheduleRound()
+            }
+        }
     }
 
     func scheduleRound() { nextRound = Instant(nanoseconds: .min) }

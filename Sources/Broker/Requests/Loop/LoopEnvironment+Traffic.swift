@@ -11,18 +11,22 @@ extension LoopEnvironment {
         }
     }
 
-    package func traffic(of context: RequestContext, on connection: BrokerConnection) -> TrafficCounters {
+    package func traffic(ofClient id: String?, on connection: BrokerConnection) -> TrafficCounters {
         connection.client.traffic.counters(
-            of: context.clientID ?? "", in: broker.metrics.clientTraffic, now: now)
+            of: id ?? "", in: broker.metrics.clientTraffic, now: now)
     }
 
-    package func traffic(of context: RequestContext, on connection: BrokerConnection, in partition: Partition)
+    package func traffic(
+        of context: @autoclosure () -> RequestContext, on connection: BrokerConnection,
+        in partition: Partition
+    )
         -> TrafficCounters?
     {
         connection.client.topicTraffic.counters(
             of: partition.topicID, in: broker.metrics.topicClients, now: now
         ) {
-            TopicClients.Client(
+            let context = context()
+            return TopicClients.Client(
                 id: context.clientID ?? "", principal: context.origin.principal,
                 address: context.origin.address)
         }

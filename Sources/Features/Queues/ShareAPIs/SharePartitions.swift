@@ -127,8 +127,9 @@ package final class SharePartitions: PartitionObserver {
 
     // MARK: - Events
 
+    package var isObserving: Bool { !byPartition.isEmpty }
+
     package func partitionAdvanced(_ partition: Partition) {
-        if byPartition.isEmpty { return }
         for shared in byPartition[ObjectIdentifier(partition)] ?? [] { shared.serve() }
     }
 

@@ -220,7 +220,7 @@ package final class ShareRequests {
                 partition.isLed
             else { continue }
             loop.traffic(of: partition).addFetched(bytes)
-            loop.traffic(of: context, on: connection).addFetched(bytes)
+            loop.traffic(ofClient: context.clientID, on: connection).addFetched(bytes)
             loop.traffic(of: context, on: connection, in: partition)?.addFetched(bytes)
             loop.countConsumed(bytes: bytes)
         }
