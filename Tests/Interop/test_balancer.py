@@ -110,6 +110,7 @@ def test_the_modes_repair_racks_replace_a_lost_broker_and_use_it_again(new_clust
     cluster.servers[1].start()
     eventually(lambda: sorted(replicas(cluster, "t")) == spread, 30, every=0.5)
     assert replicas(cluster, "pinned") == [[1, 2]]
+    assert not list(cluster.servers[1].partition_directory("pinned").parent.glob("*-stray"))
 
 
 @pytest.mark.usefixtures("closed_recorded_ports")

@@ -81,8 +81,15 @@ def typed(line, answer):
 
 @pytest.mark.parametrize(
     ("line", "answer"),
-    [("{}", "yes"), ("{} --yes", "n"), ("sh -c '\"$@\"; exit' - {}", "n"), ("echo | {}", "n"), ("{} 2>&1 | cat", "n")],
-    ids=["confirmed", "flag", "script", "input", "output"],
+    [
+        ("{}", "yes"),
+        ("{} --yes", "n"),
+        ("sh -c '\"$@\"; exit' - {}", "n"),
+        ("setsid --wait sh -c '\"$@\"; exit' - {}", "n"),
+        ("echo | {}", "n"),
+        ("{} 2>&1 | cat", "n"),
+    ],
+    ids=["confirmed", "flag", "script", "no-job-control", "input", "output"],
 )
 def test_deleting_unread_records_asks_only_if_the_command_was_typed(cluster, topic, line, answer):
     cluster.create(topic, [[1, 2, 3]])

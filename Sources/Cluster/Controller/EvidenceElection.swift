@@ -33,7 +33,14 @@ struct EvidenceElection {
         self.rules = rules
         self.reports = reports
         let place = { (entry: Entry) in state.directory(on: entry.broker) ?? ReplicaDirectory.lost }
-        let usable = reports.filter { $0.log.condition != .corrupt && rules.isLive($0.broker, place($0)) }
+        // A replica that has once started without its volume stays marked as emptied when the volume returns.
+        let isRemounted = { (entry: Entry) in
+            rules.allowsEmptied && place(entry) == ReplicaDirectory.emptied && !entry.log.epochs.isEmpty
+                && rules.isLive(entry.broker, ReplicaDirectory.unassigned)
+        }
+        let usable = reports.filter {
+            $0.log.condition != .corrupt && (rules.isLive($0.broker, place($0)) || isRemounted($0))
+        }
         electable =
             usable.filter { rules.isWell($0.broker, place($0)) }
             + usable.filter { !rules.isWell($0.broker, place($0)) }
@@ -104,8 +111,11 @@ struct EvidenceElection {
         let hasUnreadLog =
             (!isCertain || !isCandidate(best.broker))
             && reports.contains { $0.log.condition == .corrupt || $0.log.condition == .refilling }
+        let reliesOnEmptied = electable.contains {
+            state.directory(on: $0.broker) == ReplicaDirectory.emptied
+        }
         return Winner(
-            broker: best.broker, isUnclean: isUnclean,
+            broker: best.broker, isUnclean: isUnclean || reliesOnEmptied && !isCandidate(best.broker),
             isUnverified: !isCertain && !silent.isEmpty || hasUnreadLog,
             incomplete: incomplete.map(\.broker))
     }

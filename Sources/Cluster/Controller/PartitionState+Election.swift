@@ -61,6 +61,7 @@ extension PartitionState {
         var isUnverified = false
 
         func elect(_ id: BrokerID, unclean: Bool) {
+            if unclean, let place = replicas.firstIndex(of: id), !isLive(id) { new.directories[place] = ReplicaDirectory.unassigned }
             new.leader = id
             if !new.isr.contains(id) { new.isr = [id] }
             // A lone replica has nobody to learn more from.
@@ -86,9 +87,6 @@ extension PartitionState {
         } else if rules.allowsUnclean || Canary.electsAnyone.isChosen,
             let next = replicas.first(where: { isLive($0) && !isUnfilled($0) }) ?? replicas.first(where: isLive) ?? emptied(rules)
         {
-            if let place = replicas.firstIndex(of: next), !isLive(next) {
-                new.directories[place] = ReplicaDirectory.unassigned
-            }
             new.isr = []
             elect(next, unclean: true)
         } else {

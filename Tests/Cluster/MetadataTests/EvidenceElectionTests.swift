@@ -242,6 +242,23 @@ struct EvidenceElectionTests {
         #expect(try cluster.partition("t").replicas == [1])
     }
 
+    @Test func `an unclean election prefers a remounted volume to a partial copy`() throws {
+        var cluster = try Cluster.replicated()
+        let old = try cluster.partition("t")
+        var state = old
+        (state.leader, state.isr, state.adding, state.removing) = (.none, [], [1], [3])
+        (state.leaderEpoch, state.directories[1]) = (1, ReplicaDirectory.emptied)
+        let change = try #require(PartitionChange(from: old, to: state))
+        cluster.append([.partitionChanged(try cluster.key("t"), change)])
+        try cluster.fence(3)
+        try cluster.report(1, [0: 5])
+        #expect(try cluster.report(2, [0: 100]) == .none)
+        try cluster.run(.electLeaders(nil, unclean: true))
+        state = try cluster.partition("t")
+        #expect(state.leader == 2 && state.directories[1] == ReplicaDirectory.unassigned)
+        #expect(state.uncleanEpoch == state.leaderEpoch)
+    }
+
     @Test func `after a majority loss the survivor commits alone, until its ISR has grown`() throws {
         var cluster = try Cluster.replicated()
         try cluster.create(NewTopic(name: "gone", assignments: [(0, [1, 2])]))

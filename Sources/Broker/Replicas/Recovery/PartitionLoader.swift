@@ -17,6 +17,8 @@ package final class PartitionLoader {
     private let losses: LostReplicas
     private let closedLogs: ClosedLogMonitor
     private let recovery: LogRecovery
+    /// The partitions whose replicas the metadata log has changed.
+    private var reassigned: Set<TopicIDPartition> = []
     /// The topics that the metadata log shows as deleted. Their directories are removed and not kept as strays.
     private var deletedTopics: Set<TopicID> = []
     /// By log directory, while the jobs are planned.
@@ -44,6 +46,9 @@ package final class PartitionLoader {
 
     package func noteChanges(_ records: [MetadataRecord]) {
         for case .topicDeleted(let id) in records { deletedTopics.insert(id) }
+        for case .partitionChanged(let key, let change) in records where change.replicas != nil {
+            reassigned.insert(key)
+        }
     }
 
     /// Blocks until all logs are open, or known to be unchanged since they were closed.
@@ -87,7 +92,7 @@ package final class PartitionLoader {
         losses.allLogsOpened()
         assigned.removeAll { losses.isCorrupt($0.partition) }
         if !assigned.isEmpty { controller.assign(assigned) }
-        (deletedTopics, summary) = ([], RecoverySummary())
+        (deletedTopics, reassigned, summary) = ([], [], RecoverySummary())
         removeLeftovers()
     }
 
@@ -135,8 +140,12 @@ package final class PartitionLoader {
     ) -> LogOpenJob {
         guard state.replicas.contains(loop.nodeID) else {
             for index in found {
+                let isRedundant =
+                    wasMovedCleanly(TopicIDPartition(topic: topic, partition: id.partition), state)
+                    && (try? directories[index].directory?.topicID(of: id)) == topic
                 setAside(
-                    id, topic, in: index, isDeleted: false, "the partition is not assigned to this broker")
+                    id, topic, in: index, isDeleted: isRedundant,
+                    "the partition is not assigned to this broker")
             }
             return LogOpenJob(
                 id: id, topicID: topic, state: state, config: config, directory: nil, exists: false,
@@ -191,6 +200,13 @@ package final class PartitionLoader {
             let table = directories[index].disk.closedLogs
         else { return nil }
         return (entry, table)
+    }
+
+    /// A reassignment has replaced this broker in its absence, and the new replicas have every committed record.
+    private func wasMovedCleanly(_ key: TopicIDPartition, _ state: PartitionState) -> Bool {
+        loop.image.metadataVersion >= .balancing && reassigned.contains(key) && state.leader != .none
+            && state.isr.count == state.replicas.count && state.isr.count > 1 && state.uncleanEpoch == nil
+            && state.unverifiedEpoch == nil
     }
 
     /// Every replica was reported lost before this start. What is left here is then opened, so that it can be elected.

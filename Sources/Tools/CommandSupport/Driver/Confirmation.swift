@@ -6,7 +6,14 @@ package enum Confirmation {
 
     /// The command was typed at a terminal that would show a question. An interactive shell makes each command the
     /// leader of the foreground process group, while a script's commands stay in the script's group.
-    package static var isTyped: Bool { tcgetpgrp(STDIN_FILENO) == getpid() && isatty(STDERR_FILENO) == 1 }
+    package static var isTyped: Bool {
+        guard hasTerminal, isatty(STDERR_FILENO) == 1 else { return false }
+        if case let group = tcgetpgrp(STDIN_FILENO), group >= 0 { return group == getpid() }
+        // Without job control, as under `su -c`, a script shares its terminal with its commands.
+        var (own, parents) = (stat(), stat())
+        return fstat(STDIN_FILENO, &own) == 0 && stat("/proc/\(getppid())/fd/0", &parents) == 0
+            && own.st_rdev != parents.st_rdev
+    }
 
     /// - Throws: `ExitCode` unless the user types yes.
     package static func require(_ question: String) throws {

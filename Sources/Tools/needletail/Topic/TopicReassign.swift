@@ -68,7 +68,7 @@ struct TopicReassign: ParsableCommand {
         }
         let chosen = partition.map { [$0] } ?? places.map(\.partition)
         let plan: [Assignment] = try imported ?? chosen.map { (name!, $0, try replicas.flatMap(ids) ?? current(name!, $0)) }
-        if export { return print(ReassignmentFile.json(plan)) }
+        if export { return print(ReassignmentFile.json(try withoutLeavingReplicas(plan, session))) }
         let before = try plan.map { try current($0.topic, $0.partition) }
         if imported != nil || dryRun { try checkBrokers(in: plan, session) }
         if !cancel, imported == nil, plan.count > 1, Set(before.map(\.first)).count > 1 {
@@ -88,6 +88,13 @@ struct TopicReassign: ParsableCommand {
             let partitions = count(plan.count { $0.topic == topic }, "partition")
             print("\(topic): \(partitions) \(wait ? "moved" : "moving")\(replicas.map { " to \($0)" } ?? "")")
         }
+    }
+
+    /// During a reassignment the metadata lists old and new replicas, and applying that would raise the replication factor.
+    private func withoutLeavingReplicas(_ plan: [Assignment], _ session: AdminSession) throws -> [Assignment] {
+        let moves = try session.call(AdminRequests.listReassignments(name!, plan.map(\.partition)), to: .any).topics.flatMap(\.partitions)
+        let leaving = Dictionary(moves.map { ($0.partitionIndex, $0.removingReplicas) }) { $1 }
+        return plan.map { topic, index, replicas in (topic, index, replicas.filter { leaving[index]?.contains($0) != true }) }
     }
 
     /// The controller checks this too, but it would start the valid parts of a file.
