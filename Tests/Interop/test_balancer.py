@@ -60,6 +60,8 @@ def test_a_topics_moves_are_cancelled_although_some_partitions_have_none(new_clu
     cluster.create("t", [[1]] * 2)
     cluster.servers[2].stop()
     cluster.tool("topic", "reassign", "t", "-p", 1, "--replicas", 3)
+    exported = json.loads(cluster.tool("topic", "reassign", "t", "--export"))
+    assert [partition["replicas"] for partition in exported["partitions"]] == [[1], [3]]
     assert "cancelled" in cluster.tool("topic", "reassign", "t", "--cancel")
     assert "no reassignment" in cluster.tool("topic", "reassign", "t", "--cancel", code=1)
 

@@ -144,6 +144,8 @@ extension Controller {
         for (key, state) in touched {
             let topicRules = rules[key.topic]
             let rest = state.isr.filter { $0 != id }
+            // Only its upload can free the disk.
+            if state.leader == id, image.reuploadHolder(of: key, missingFrom: rest) == id { continue }
             let place = { (broker: BrokerID) in state.directory(on: broker) ?? .zero }
             // When all disks slow down, one of them is the first to be reported.
             let isSlow = !full.contains(place(id)) && slowDirectories.contains(place(id))

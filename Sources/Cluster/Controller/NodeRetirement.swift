@@ -12,7 +12,15 @@ struct NodeRetirement {
     func retire(_ node: BrokerRegistration) -> [MetadataRecord] {
         let resource = ConfigResource.broker(node.id)
         return image.config(resource).keys.sorted().map { .configRemoved(resource, name: $0) }
-            + noteDirectories(of: node)
+            + noteDirectories(of: node) + leaveReuploads(node.id)
+    }
+
+    /// Gives up the records that only this node has.
+    private func leaveReuploads(_ id: BrokerID) -> [MetadataRecord] {
+        image.remote.reuploadingPartitions.compactMap { key in
+            var reupload = image.remote.reupload(of: key)
+            return reupload?.starts.removeValue(forKey: id) == nil ? nil : .remote(.reupload(key, reupload))
+        }
     }
 
     /// Call before a registration is replaced or removed.

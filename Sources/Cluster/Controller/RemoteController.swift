@@ -36,10 +36,10 @@ struct RemoteController {
             (schedule.marker, schedule.isCollected) = (nil, true)
             return [.remote(.schedule(schedule))] + image.remote.uploadedPartitions.flatMap(forgetManifest)
         case .reportStart(let key, let broker, let start):
-            guard var reupload = image.remote.reupload(of: key), reupload.starts[broker] ?? start < start
-            else {
-                return []
-            }
+            guard var reupload = image.remote.reupload(of: key), reupload.starts[broker] != start,
+                reupload.starts[broker] ?? start < start
+                    || image.partitions[key]?.isr.contains(broker) == true
+            else { return [] }
             reupload.starts[broker] = start
             return [.remote(.reupload(key, reupload))]
         case .electHolder(let key, let epoch):
@@ -108,12 +108,14 @@ struct RemoteController {
         let earlier = image.remote.reupload(of: key)
         let reupload = Reupload(
             replicas: state.replicas.filter {
-                state.isr.contains($0) || state.leader == .none || earlier?.starts[$0] != nil
+                state.isr.contains($0) || state.leader == .none && image.brokers[$0] != nil
+                    || earlier?.starts[$0] != nil
             }, end: max(manifest.end, earlier?.end ?? 0))
         var draft = Draft(image)
         // The leader has the oldest records, so a move in progress must not remove it.
-        if state.removing.contains(state.leader), !state.adding.contains(state.leader) {
+        if state.removing.contains(state.leader) {
             var (next, rules) = (state, Controller.RulesByTopic(controller.configs, restartedUnclean: nil))
+            next.adding.removeAll { $0 == state.leader }
             next.moveBack()
             controller.settle(key, state, to: next, rules[key.topic], in: &draft)
         }

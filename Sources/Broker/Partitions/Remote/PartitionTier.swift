@@ -31,7 +31,7 @@ package struct PartitionTier {
 
     package func update(_ log: RemoteLogState?, _ reupload: Reupload?, on broker: BrokerID) {
         partition.withState {
-            ($0.tier.isReuploading, $0.tier.wasInSyncAtReset) = (
+            ($0.tier.isReuploading, $0.tier.wasInSyncSinceReset) = (
                 reupload != nil, reupload?.starts[broker] != nil
             )
             $0.tier.log = log
@@ -60,7 +60,7 @@ package struct PartitionTier {
             if start <= state.tier.log?.start ?? 0 { state.tier.leaderStart = 0 }
             guard state.tier.hasRemoteRecords, start > state.tier.log?.start ?? 0,
                 reader?.endOffset ?? 0 >= start,
-                matches || state.tier.wasInSyncAtReset
+                matches || state.tier.wasInSyncSinceReset
                     || state.highWatermark >= start
                         && (state.membership.isInSync
                             || state.membership.uncleanEpoch == nil

@@ -22,7 +22,7 @@ package struct TierState {
     var isStartChecked: Bool = false
     /// See `Reupload`.
     package var isReuploading: Bool = false
-    var wasInSyncAtReset: Bool = false
+    var wasInSyncSinceReset: Bool = false
 
     var isUsed: Bool { box != nil }
 

@@ -1,11 +1,10 @@
-import HashTreeCollections
 package import Vocabulary
 
 /// A replicated partition whose local log is uploaded again after a reset of the bucket.
 ///
 /// Its replicas have evicted different records, so until then the oldest may be on one replica only.
 package struct Reupload: Hashable, Sendable {
-    /// The replicas that had all committed records at the reset, and where their local logs start.
+    /// The replicas that have been in sync since the reset, and where their local logs start.
     /// That is 0 until one reports that it lacks records which the bucket lacks too.
     package var starts: [BrokerID: Offset] = [:]
     /// Where the lost manifest ended. No replica has evicted later records.
@@ -33,16 +32,23 @@ package struct Reupload: Hashable, Sendable {
 
 extension ClusterImage {
     /// The replicas with the oldest records that a `Reupload` has yet to upload, and the offset of the first.
-    /// An operator gives one up by unregistering its broker.
     package func reuploadHolders(of key: TopicIDPartition) -> (brokers: [BrokerID], start: Offset)? {
         guard let reupload = remote.reupload(of: key), let state = partitions[key] else { return nil }
         let uploaded = remote[key]?.evictableEnd ?? 0
         let start = { (id: BrokerID) in
-            brokers[id] == nil ? nil : reupload.starts[id].map { max($0, uploaded) }
+            reupload.starts[id].map { max($0, uploaded) } ?? (state.isr.contains(id) ? uploaded : nil)
         }
         return state.replicas.compactMap(start).min().map { first in
             (state.replicas.filter { start($0) == first }, first)
         }
+    }
+
+    /// The offsets that no replica has any more, after earlier ones were uploaded. Readers cannot pass them, so the
+    /// `Reupload` waits for a trim.
+    package func reuploadGap(of key: TopicIDPartition) -> Range<Offset>? {
+        guard let start = reuploadHolders(of: key)?.start, let end = remote[key]?.manifest?.end, end < start
+        else { return nil }
+        return end..<start
     }
 
     /// A replica that must stay, if `target` has none of the `reuploadHolders`.

@@ -161,9 +161,7 @@ package final class LogUploader {
             let error = MetadataError(.kafkaStorageError, "\(partition.id) cannot be uploaded: \(reason)")
             endCut(of: entry, .failure(error))
         }
-        if let holder = reuploads.awaitedHolders(of: partition).first {
-            return failCut("broker \(holder) has older records")
-        }
+        if let obstacle = reuploads.obstacle(for: partition) { return failCut(obstacle) }
         if entry.failures.count > Self.cutFailuresMax { failCut(entry.failures.reason) }
         if entry.isBusy { return }
         let log = partition.tier.log ?? RemoteLogState()
@@ -240,7 +238,7 @@ package final class LogUploader {
     private func order(for entry: Entry, isBacklog: Bool) -> UploadSource.Order? {
         let (partition, previous) = (entry.partition, entry.partition.tier.log ?? RemoteLogState())
         guard let bounds = try? partition.bounds(currentEpoch: entry.epoch), !bounds.isBehindItsPast,
-            bounds.highWatermark >= previous.requiredEnd, reuploads.awaitedHolders(of: partition).isEmpty,
+            bounds.highWatermark >= previous.requiredEnd, reuploads.obstacle(for: partition) == nil,
             let history = loop.image.history, let config = topics[partition.topicID]?.config.log
         else { return nil }
         var sizes = loop.remote.storage.sizes

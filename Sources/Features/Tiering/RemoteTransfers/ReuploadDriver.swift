@@ -23,8 +23,14 @@ final class ReuploadDriver {
         loop.image.remote.reupload(of: partition.key).map { min($0.end, partition.highWatermark) } ?? 0
     }
 
+    /// Why the leader must not upload, if it must not.
+    func obstacle(for partition: Partition) -> String? {
+        awaitedHolders(of: partition).first.map { "broker \($0) has older records" }
+            ?? loop.image.reuploadGap(of: partition.key).map { "no replica has offset \($0.lowerBound)" }
+    }
+
     /// The replicas that may have records which neither this leader nor the bucket has. An upload would delete them.
-    func awaitedHolders(of partition: Partition) -> [BrokerID] {
+    private func awaitedHolders(of partition: Partition) -> [BrokerID] {
         guard let holders = loop.image.reuploadHolders(of: partition.key),
             holders.start < partition.reader?.startOffset ?? 0
         else { return [] }
@@ -36,9 +42,15 @@ final class ReuploadDriver {
         guard let command = nextCommand(for: partition), submitting.insert(partition.key).inserted else {
             return
         }
+        let offset = loop.image.lastOffset
         controller.submit(.remote(command)) { [unowned self] outcome in
             submitting.remove(partition.key)
-            if case .reportStart = command, outcome.error == nil, partition.isLed { advance(partition) }
+            // Reads of the lost records fail until the leader has moved the log start.
+            if case .reportStart = command, outcome.error == nil, partition.isLed,
+                loop.image.lastOffset > offset
+            {
+                advance(partition)
+            }
         }
     }
 
@@ -48,7 +60,10 @@ final class ReuploadDriver {
         guard let reupload = loop.image.remote.reupload(of: key), let log = loop.image.remote[key],
             let reader = partition.reader, let isr = loop.image.partitions[key]?.isr
         else { return nil }
-        if let known = reupload.starts[loop.nodeID], reader.startOffset > max(known, log.evictableEnd) {
+        let start = max(reader.startOffset, log.evictableEnd)
+        let known = reupload.starts[loop.nodeID].map { max($0, log.evictableEnd) }
+        // A replica that is out of sync may lack the records after its start.
+        if isr.contains(loop.nodeID) ? known != start : known ?? start < start {
             return .reportStart(key, loop.nodeID, reader.startOffset)
         }
         guard let epoch = partition.epochLed else { return nil }

@@ -82,22 +82,7 @@ extension TieringFeature {
                 )
             }
         }
-        var waiting: [BrokerID: [TopicIDPartition]] = [:]
-        for key in image.remote.reuploadingPartitions {
-            guard let holders = image.reuploadHolders(of: key)?.brokers, let state = image.partitions[key],
-                holders.count == 1 || !holders.contains(state.leader)
-            else { continue }
-            waiting[holders[0], default: []].append(key)
-        }
-        for (holder, keys) in waiting.sorted(by: { $0.key < $1.key }) {
-            let first = "\(image.topic(keys[0].topic)?.name ?? "")-\(keys[0].partition)"
-            add(
-                "unfinished_reupload",
-                "The bucket was reset, and broker \(holder) may have the only copy of the oldest records of \(first)\(keys.count > 1 ? " and other partitions" : "").",
-                remedy:
-                    "Keep that broker running and healthy until it has uploaded them. To give them up, use 'needletail topic trim', or 'needletail cluster unregister \(holder)' if it is permanently gone."
-            )
-        }
+        problems += Self.reuploadProblems(in: image)
         let schedule = image.remote.schedule
         if let history = schedule.restoring {
             add(
@@ -121,5 +106,33 @@ extension TieringFeature {
             )
         }
         return problems
+    }
+
+    private static func reuploadProblems(in image: ClusterImage) -> [StatusProblem] {
+        var gaps: [StatusProblem] = []
+        var waiting: [BrokerID: [String]] = [:]
+        for key in image.remote.reuploadingPartitions {
+            guard let holders = image.reuploadHolders(of: key)?.brokers, let state = image.partitions[key],
+                let topic = image.topic(key.topic)?.name
+            else { continue }
+            if let gap = image.reuploadGap(of: key) {
+                gaps.append(
+                    (
+                        "records_lost_after_reset",
+                        "Neither the bucket nor an in-sync replica has offsets \(gap.lowerBound) to \(gap.upperBound + -1) of \(topic)-\(key.partition). Its uploads and readers wait there.",
+                        "Copy the earlier records if you need them. Then run 'needletail topic trim \(topic) --partition \(key.partition) --before \(gap.upperBound)', which deletes those too."
+                    ))
+            } else if holders.count == 1 || !holders.contains(state.leader) {
+                waiting[holders[0], default: []].append("\(topic)-\(key.partition)")
+            }
+        }
+        return gaps.prefix(20)
+            + waiting.sorted { $0.key < $1.key }.map { holder, names -> StatusProblem in
+                (
+                    "unfinished_reupload",
+                    "The bucket was reset, and broker \(holder) may have the only copy of the oldest records of \(names[0])\(names.count > 1 ? " and other partitions" : "").",
+                    "Keep that broker running, with free disk space, until it has uploaded them. To give them up, use 'needletail topic trim', or 'needletail cluster unregister \(holder)' if it is permanently gone."
+                )
+            }
     }
 }

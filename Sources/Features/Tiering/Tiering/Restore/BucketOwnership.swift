@@ -163,7 +163,7 @@ package struct BucketOwnership {
         }
         if cases.isEmpty { return nil }
         return
-            "A reset would delete older records that a follower has and its leader lacks: \(Self.list(cases)). Make that replica the leader with 'topic reassign' and 'topic elect', or add --force."
+            "A reset would delete older records that a follower has and its leader lacks: \(Self.list(cases)). Make that replica the leader with 'topic reassign' and 'topic elect'. If it cannot catch up, copy its partition directory, and add --force."
     }
 
     /// Followers can compare their logs only with a leader that serves them.
