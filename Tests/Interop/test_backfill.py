@@ -8,7 +8,7 @@ from confluent_kafka import Producer
 from broker import eventually
 from cluster import logged
 from share_workers import now_ms
-from test_backup_guards import BACKED_UP, COPY_RATE, LARGE, elect, fill, stop_uploads
+from test_backup_guards import BACKED_UP, LARGE, elect, fill, stop_uploads
 from tiering import (
     EARLIEST_LOCAL,
     leader,
@@ -151,34 +151,6 @@ def test_a_reset_keeps_the_records_that_only_a_follower_has(start, tmp_path):
     elect(cluster, 1, 2)
     cluster.tool("cluster", "reset-bucket", "--yes")
     assert cluster.values("t") == {0: numbered(6)}
-
-
-@pytest.mark.parametrize("returns", [True, False], ids=["restarted", "given-up"])
-def test_a_failover_after_a_reset_waits_for_the_replica_with_the_oldest_records(start, tmp_path, returns):
-    cluster = start(3, {"follower.fetch.last.tiered.offset.enable": "true"})
-    cluster.create("t", [[1]], BACKED_UP | {"local.retention.ms": str(HOUR), "min.insync.replicas": "1"})
-    write_at(cluster, now_ms(), LARGE[:20])
-    elect(cluster, 1, 2)
-    cluster.tool("config", "set", "--cluster", f"{COPY_RATE}=10000")
-    (tmp_path / "bucket").rename(tmp_path / "lost")
-    cluster.tool("cluster", "reset-bucket", "--yes")
-    eventually(lambda: "only copy" in cluster.tool("cluster", "status", code=None), 20, every=0.2)
-    assert "only copy" in cluster.tool("topic", "reassign", "t", "--replicas", "2", code=1)
-    cluster.servers[0].stop()
-    cluster.tool("config", "unset", "--cluster", COPY_RATE)
-    cluster.write("t", {0: [b"after"]})
-    assert offset(cluster, "t", EARLIEST_LOCAL) == 20
-    assert "broker 1 may have the only copy" in cluster.tool("cluster", "status", code=None)
-    if returns:
-        cluster.servers[0].start(40)
-    else:
-        cluster.tool("cluster", "unregister", "1")
-    eventually(lambda: "only copy" not in cluster.tool("cluster", "status", code=None), 40, every=0.5)
-    if returns:
-        elect(cluster, 2, 1)
-        assert cluster.values("t") == {0: [*LARGE[:20], b"after"]}
-    else:
-        wait_restore_point(cluster)
 
 
 def test_records_from_the_future_are_not_evicted_without_a_local_retention(start):

@@ -54,6 +54,11 @@ final class SavedReplicaMonitor {
         guard state.replicas.contains(loop.nodeID) else {
             return .needsOperator(reason: "the partition was reassigned before the copy was complete")
         }
+        if loop.image.remote.reupload(of: key) != nil
+            || loop.remoteTier?.isStoreLost == true && loop.image.remote[key]?.manifest?.isBackup == false
+        {
+            return .needsOperator(reason: "the bucket was lost, and the leader may lack its oldest records")
+        }
         // An older metadata.version records no such elections.
         guard loop.image.metadataVersion >= .healthReports, saved.lastEpoch <= state.leaderEpoch,
             state.uncleanEpoch ?? .unknown <= saved.lastEpoch

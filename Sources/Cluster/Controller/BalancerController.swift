@@ -74,7 +74,7 @@ struct BalancerController {
         else { return false }
         if let topic = image.topicIDs[move.partition.topic] {
             let key = TopicIDPartition(topic: topic, partition: move.partition.partition)
-            if image.reuploadHolder(of: key, missingFrom: move.to) != nil { return false }
+            if image.reuploadHolder(of: key, removedBy: move.to) != nil { return false }
         }
         return move.to.allSatisfy { id in
             current.replicas.contains(id) || image.brokers[id].map(controller.isCordoned) == false

@@ -52,7 +52,7 @@ extension Controller {
                         + "leader election.")
             }
         }
-        if let holder = image.reuploadHolder(of: key, missingFrom: next.targetReplicas) {
+        if let holder = image.reuploadHolder(of: key, removedBy: next.targetReplicas) {
             throw MetadataError(
                 .policyViolation,
                 "The bucket was reset, and broker \(holder) may have the only copy of the oldest records. Wait until it has uploaded them.")

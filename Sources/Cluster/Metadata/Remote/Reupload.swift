@@ -51,7 +51,13 @@ extension ClusterImage {
         return end..<start
     }
 
-    /// A replica that must stay, if `target` has none of the `reuploadHolders`.
+    /// A replica that a reassignment to `target` must not remove. Another holder is no substitute, because it may not
+    /// have reported its start yet.
+    package func reuploadHolder(of key: TopicIDPartition, removedBy target: [BrokerID]) -> BrokerID? {
+        reuploadHolders(of: key)?.brokers.first { !target.contains($0) }
+    }
+
+    /// A replica that must lead, if `target` has none of the `reuploadHolders`.
     package func reuploadHolder(of key: TopicIDPartition, missingFrom target: [BrokerID]) -> BrokerID? {
         reuploadHolders(of: key).flatMap {
             $0.brokers.contains(where: target.contains) ? nil : $0.brokers.first

@@ -103,7 +103,7 @@ package enum TieringConfig: ConfigRules {
     private static func checkDefaultPolicy(from old: EffectiveConfigs, to new: EffectiveConfigs)
         throws(MetadataError)
     {
-        for key in new.image.remote.uploadedPartitions.sorted() {
+        for key in new.image.remote.uploadedPartitions + new.image.remote.reuploadingPartitions {
             guard let name = new.image.topic(key.topic)?.name,
                 case let compacts = new.topicSettings(name).cleanupCompact,
                 compacts != old.topicSettings(name).cleanupCompact,

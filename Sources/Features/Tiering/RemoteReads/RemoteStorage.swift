@@ -30,6 +30,7 @@ package final class RemoteStorage: Sendable {
         package var downloadProblem: String?
         /// Why unused objects stay in the bucket.
         package var deletionProblem: String?
+        package var leaseProblem: String?
         /// Why the records of a topic with `remote.storage.download` do not arrive.
         package var backfillProblem: String?
         /// A source whose objects are needed, and cannot be found.

@@ -66,7 +66,8 @@ package final class LogUploader {
 
     package func check(_ partition: Partition, dueEnd: Offset = 0) {
         guard let entry = entry(for: partition) else { return }
-        entry.dueEnd = max(entry.dueEnd, dueEnd, reuploads.dueEnd(of: partition))
+        entry.dueEnd = max(
+            entry.dueEnd, reuploads.isPending(for: partition) ? partition.highWatermark : dueEnd)
         if partition.tier.lagBytes == 0 {
             entry.dirtySince = nil
         } else {
@@ -124,7 +125,7 @@ package final class LogUploader {
 
     /// If not, a manifest only loses its deleted segments.
     private func uploads(_ partition: Partition) -> Bool {
-        topics[partition.topicID]?.config.log.tiering?.uploads == true
+        topics[partition.topicID]?.config.log.tiering?.uploads == true || reuploads.isPending(for: partition)
     }
 
     private func isCurrent(_ entry: Entry) -> Bool {
@@ -172,9 +173,7 @@ package final class LogUploader {
                     || $0.isBackup && entry.compared != (reader.cutCount, reader.startOffset)
             } ?? false
         if let cut = entry.cut, uploaded >= cut.end, !isOutdated { endCut(of: entry, .success(log)) }
-        let end =
-            uploads(partition)
-            ? entry.cut?.end ?? partition.highWatermark : max(uploaded, reuploads.dueEnd(of: partition))
+        let end = uploads(partition) ? entry.cut?.end ?? partition.highWatermark : uploaded
         guard
             isOutdated || uploaded < min(entry.dueEnd, end)
                 || reader.hasSegment(from: uploaded, to: end, loop.remote.storage.sizes)
@@ -250,8 +249,7 @@ package final class LogUploader {
         let isDue =
             previous.end < entry.dueEnd || previous.manifest == nil
             || bounds.reader.hasSegment(from: previous.end, to: end, sizes)
-        if !isBackup, !uploads(partition) { end = max(previous.end, reuploads.dueEnd(of: partition)) }
-        if !isBackup, !isDue { end = previous.end }
+        if !isBackup, !isDue || !uploads(partition) { end = previous.end }
         return UploadSource.Order(
             partition: partition.key, reader: bounds.reader, previous: previous, isBackup: isBackup,
             isBacklog: isBacklog, end: end,

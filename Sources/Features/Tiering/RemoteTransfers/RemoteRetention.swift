@@ -75,7 +75,10 @@ package final class RemoteRetention {
         loop.remote.run({ _ in try? partition.tier.localExpiry(at: now) }) { [unowned self] result in
             guard case .success(let (expiry, bySize)?) = result, partition.tier.log?.manifest == manifest
             else { return }
-            let newest = manifest?.newestTime ?? .min
+            // After a reset of the bucket, another replica may have earlier records that have not expired.
+            let tier = partition.tier.state
+            let hasGap = tier.isReuploading && partition.reader?.startOffset ?? 0 > tier.log?.end ?? 0
+            let newest = hasGap ? .max : manifest?.newestTime ?? .min
             let byTime = newest < cutoff ? expiry : nil
             apply(
                 to: partition, epoch, config, bySize: bySize ?? 0, byTime: byTime?.end ?? 0,

@@ -18,10 +18,8 @@ final class ReuploadDriver {
         (self.loop, self.controller) = (loop, controller)
     }
 
-    /// The records before this offset were in the lost bucket. They are due at once, also on a topic without uploads.
-    func dueEnd(of partition: Partition) -> Offset {
-        loop.image.remote.reupload(of: partition.key).map { min($0.end, partition.highWatermark) } ?? 0
-    }
+    /// All records are then due at once, also on a topic without uploads.
+    func isPending(for partition: Partition) -> Bool { loop.image.remote.reupload(of: partition.key) != nil }
 
     /// Why the leader must not upload, if it must not.
     func obstacle(for partition: Partition) -> String? {
@@ -77,7 +75,7 @@ final class ReuploadDriver {
         if log.manifest == nil, reader.startOffset > log.start {
             return .trim(key, epoch, start: reader.startOffset)
         }
-        return log.end >= min(reupload.end, reader.endOffset)
+        return log.evictableEnd >= min(reupload.end, reader.endOffset)
             ? .finishReupload(key, epoch, manifest: log.manifest?.name) : nil
     }
 }

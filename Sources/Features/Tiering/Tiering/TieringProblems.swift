@@ -58,6 +58,14 @@ extension TieringFeature {
                     "Deleted records stay in the bucket until then. If the store refuses, allow DeleteObject and DeleteObjects."
             )
         }
+        if let problem = counters.leaseProblem {
+            add(
+                "unrenewed_lease",
+                "\(broker) cannot renew its lease on the original cluster's objects: \(problem).",
+                remedy:
+                    "Allow writes to the original's bucket. Otherwise the original, if it runs, may delete restored records."
+            )
+        }
         if let problem = counters.backfillProblem {
             add(
                 "incomplete_download", "\(broker) cannot download \(problem).",
@@ -131,7 +139,7 @@ extension TieringFeature {
                 (
                     "unfinished_reupload",
                     "The bucket was reset, and broker \(holder) may have the only copy of the oldest records of \(names[0])\(names.count > 1 ? " and other partitions" : "").",
-                    "Keep that broker running, with free disk space, until it has uploaded them. To give them up, use 'needletail topic trim', or 'needletail cluster unregister \(holder)' if it is permanently gone."
+                    "Keep that broker running, with free disk space, until it has uploaded them; its log says why an upload fails. To give them up, use 'needletail topic trim'\(image.broker(holder) == nil ? "" : ", or 'needletail cluster unregister \(holder)' if it is permanently gone")."
                 )
             }
     }

@@ -13,9 +13,16 @@ final class LeaseKeeper {
     private var renewedAt: [UUID128: Instant] = [:]
     private var heartbeatAt: Instant?
     private var claimedAt: Instant?
+    private var failures: [UUID128: String] = [:]
     private var failureLine: RepeatedLine = RepeatedLine()
 
     init(loop: ControlEnvironment) { self.loop = loop }
+
+    var problem: String? {
+        guard !failures.isEmpty, loop.image.restorePointWriter == loop.nodeID else { return nil }
+        return loop.image.remote.sources.lazy.compactMap { $0.isOwned ? nil : self.failures[$0.history] }
+            .first
+    }
 
     private func isDue(_ last: Instant?) -> Bool {
         last.map { loop.now.milliseconds(since: $0) >= loop.remoteSettings.leaseMs / 4 } ?? true
@@ -54,8 +61,8 @@ final class LeaseKeeper {
             loop.remote.send(
                 Lease(point: point, holder: own).renewal(in: source.history, on: loop), at: source.url
             ) { [unowned self] result in
-                guard case .failure(let error) = result else { return }
-                renewedAt[source.history] = nil
+                guard case .failure(let error) = result else { return failures[source.history] = nil }
+                (renewedAt[source.history], failures[source.history]) = (nil, "\(error)")
                 guard failureLine.occurred(at: loop.now) != nil else { return }
                 loop.log(
                     .warning,

@@ -1,0 +1,119 @@
+"""After the loss of the bucket, the oldest records are on some replicas only. Broker 2 is in sync without them."""
+
+import shutil
+
+import pytest
+
+from broker import eventually
+from cluster import SHORT_WAITS, logged
+from share_workers import now_ms
+from test_backfill import HOUR, write_at
+from test_backup_guards import BACKED_UP, COPY_RATE, LARGE, elect, recover
+from tiering import EARLIEST_LOCAL, LAST_TIERED, numbered, offset, properties, wait_evicted, wait_restore_point
+
+OLD = LARGE[:20]
+
+
+@pytest.fixture
+def start(new_cluster, tmp_path):
+    def started(values=OLD):
+        skipping = {"follower.fetch.last.tiered.offset.enable": "true"}
+        cluster = new_cluster(3, properties(f"file://{tmp_path}/bucket") | SHORT_WAITS | skipping).start()
+        cluster.create("t", [[1]], BACKED_UP | {"local.retention.ms": str(HOUR), "min.insync.replicas": "1"})
+        write_at(cluster, now_ms(), values)
+        elect(cluster, 1, 2)
+        return cluster
+
+    return started
+
+
+def wait_status(cluster, text, shown=True):
+    eventually(lambda: (text in cluster.tool("cluster", "status", code=None)) == shown, 60, every=0.3, what=text)
+
+
+def reset(cluster, tmp_path):
+    """The new upload takes minutes, until `lift_limit`."""
+    cluster.tool("config", "set", "--cluster", f"{COPY_RATE}=10000")
+    (tmp_path / "bucket").rename(tmp_path / "lost")
+    cluster.tool("cluster", "reset-bucket", "--yes")
+    wait_status(cluster, "broker 1 may have the only copy")
+
+
+def lift_limit(cluster):
+    cluster.tool("config", "unset", "--cluster", COPY_RATE)
+
+
+def test_neither_a_move_nor_a_failover_deletes_the_only_copy(start, tmp_path):
+    cluster = start()
+    cluster.servers[2].stop()
+    cluster.tool("topic", "reassign", "t", "--replicas", "2,3")
+    reset(cluster, tmp_path)
+    cluster.servers[2].start(40)
+    assert "only copy" in cluster.tool("topic", "reassign", "t", "--replicas", "2", code=1)
+    cluster.servers[0].stop()
+    lift_limit(cluster)
+    cluster.write("t", {0: [b"after"]})
+    assert offset(cluster, "t", EARLIEST_LOCAL) == len(OLD)
+    cluster.servers[0].start(40)
+    wait_status(cluster, "only copy", shown=False)
+    elect(cluster, 2, 1)
+    assert cluster.values("t") == {0: [*OLD, b"after"]}
+
+
+def test_a_replica_that_was_added_later_uploads_what_a_replaced_disk_has_lost(start, tmp_path):
+    cluster = start()
+    cluster.tool("config", "set", "--cluster", "follower.fetch.last.tiered.offset.enable=false")
+    reset(cluster, tmp_path)
+    elect(cluster, 1, 2, 3)
+    first = cluster.servers[0]
+    first.stop()
+    shutil.rmtree(first.log_dirs[0])
+    cluster.format_to_join(first)
+    lift_limit(cluster)
+    first.start(40)
+    wait_status(cluster, "only copy", shown=False)
+    assert cluster.values("t") == {0: OLD}
+
+
+def test_a_recovery_waits_for_the_disk_with_the_only_copy(start, tmp_path):
+    cluster = start()
+    reset(cluster, tmp_path)
+    first, second, _ = cluster.servers
+    cluster.stop()
+    assert "still has its disk" in recover(second).stdout
+    second.start(40)
+    lift_limit(cluster)
+    wait_status(cluster, "broker 1 may have the only copy")
+    shutil.rmtree(first.log_dirs[0] / "__cluster_metadata-0")
+    first.start(40)
+    wait_status(cluster, "only copy", shown=False)
+    assert cluster.values("t") == {0: OLD}
+
+
+def test_a_gap_after_a_partial_upload_is_reported_until_it_is_trimmed(start, tmp_path):
+    cluster = start(numbered(500, size=2000))
+    reset(cluster, tmp_path)
+    eventually(lambda: offset(cluster, "t", LAST_TIERED) > 0, 90, every=0.5)
+    cluster.servers[0].stop()
+    lift_limit(cluster)
+    cluster.write("t", {0: [b"after"]})
+    cluster.tool("cluster", "unregister", "1")
+    wait_status(cluster, "topic trim t --partition 0 --before 500")
+    cluster.tool("topic", "trim", "t", "--partition", "0", "--before", "500", "--yes")
+    wait_restore_point(cluster)
+    assert offset(cluster, "t", LAST_TIERED) == 500
+
+
+def test_a_follower_that_ends_before_its_leaders_start_keeps_its_log_until_the_reset(start, tmp_path):
+    cluster = start()
+    first = cluster.servers[0]
+    first.stop()
+    write_at(cluster, now_ms() - 2 * HOUR, [b"evicted"])
+    wait_evicted(cluster, "t")
+    (tmp_path / "bucket").rename(tmp_path / "lost")
+    first.start(40)
+    eventually(lambda: logged(first, "A follower may have the only copy"), 30)
+    assert any(OLD[0] in path.read_bytes() for path in first.partition_directory("t").glob("*.log"))
+    assert "t-0 on broker 1" in cluster.tool("cluster", "reset-bucket", "--yes", code=1)
+    cluster.tool("cluster", "reset-bucket", "--yes", "--force")
+    cluster.wait_in_sync()
