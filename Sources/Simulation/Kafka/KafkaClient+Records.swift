@@ -128,6 +128,7 @@ extension KafkaClient {
         let known = workload.ledger(of: place).end
         // This client sends no leader epoch (KIP-320), so a former leader answers from its own log.
         let mayBeStale = workload.mayReachFormerLeader?(place, leader) ?? false
+        let isSole = options.replicas == 1 && !mayBeStale && workload.isMoving?(place) != true
         ask(request, version: 13, at: leader) { reply in
             guard let answer = reply.responses.first?.partitions.first else { return then(nil) }
             if answer.errorCode == ErrorCode.offsetOutOfRange.rawValue, start <= known, !mayBeStale {
@@ -140,7 +141,7 @@ extension KafkaClient {
                 return then(nil)
             }
             // A new leader knows how far the log is committed once its followers have told it.
-            if self.options.replicas == 1 { self.check(place) { log throws(Violation) in try log.check(end: answer.highWatermark, known: known) } }
+            if isSole { self.check(place) { log throws(Violation) in try log.check(end: answer.highWatermark, known: known) } }
             then(self.took(answer, from: start, place, readsCommitted: false))
         }
     }

@@ -14,6 +14,8 @@ package final class KafkaWorkload {
     var inputs = ProcessedInputs()
     /// Whether that broker coordinates the group, for all that is known anywhere.
     var isCoordinator: ((HostID) -> Bool)?
+    /// A partition with one replica has more while it moves.
+    var isMoving: ((TopicIDPartition) -> Bool)?
     /// Whether a request to that broker may be served by one that no longer leads the partition.
     var mayReachFormerLeader: ((TopicIDPartition, HostID) -> Bool)?
     private var nextValue: Int64 = 1

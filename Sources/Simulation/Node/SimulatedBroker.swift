@@ -45,6 +45,7 @@ enum SimulatedBroker {
         }
         for node in cluster.nodes { Volumes.format(node, initialVoters: options.voters) }
         cluster.kafka.isCoordinator = { [unowned cluster] in cluster.coordinatesGroups($0) }
+        cluster.kafka.isMoving = { [unowned cluster] in cluster.newestImage?.partitions[$0]?.isMoving == true }
         cluster.kafka.mayReachFormerLeader = { [unowned cluster] in cluster.mayReachFormerLeader(of: $0, at: $1) }
         let quorumOperator = QuorumOperator(world: cluster.world, network: cluster.network, port: kafkaPort)
         if options.isSecured { quorumOperator.user = .admin }
