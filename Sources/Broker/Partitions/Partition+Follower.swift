@@ -63,6 +63,15 @@ extension Partition {
         }
     }
 
+    /// Whether an election may have given up records of this log, and it has not been compared with the winner's since.
+    package func mayHaveAbandonedRecords(in new: PartitionState) -> Bool {
+        let election = max(new.uncleanEpoch ?? .unknown, new.unverifiedEpoch ?? .unknown)
+        return withReader { state, reader in
+            reader?.history.latestEpoch ?? election < election
+                && (state.leaderEpoch < election || !state.membership.isInSync)
+        }
+    }
+
     /// The evidence for an election. Nil unless this replica is a follower in `epoch`: before that its log can still grow.
     package func logReport(in epoch: LeaderEpoch) -> LogReport? {
         withReader { state, reader in

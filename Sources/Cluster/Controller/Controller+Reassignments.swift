@@ -45,7 +45,9 @@ extension Controller {
         } else {
             guard state.isMoving else { throw MetadataError(.noReassignmentInProgress, "No partition reassignment is in progress.") }
             next.moveBack()
-            guard !next.isr.isEmpty || rules[topic].allowsUnclean else {
+            // Unlike Kafka, this keeps the only complete replica even if the topic allows unclean elections.
+            let isComplete = { (state: PartitionState) in !(state.isr + state.eligibleLeaders).isEmpty }
+            guard !next.isr.isEmpty || rules[topic].allowsUnclean && isComplete(next) == isComplete(state) else {
                 throw MetadataError(
                     .invalidReplicaAssignment,
                     "Unable to revert partition assignment for \(move.topic):\(move.partition) because it would require an unclean "

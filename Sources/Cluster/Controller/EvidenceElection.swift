@@ -78,7 +78,13 @@ struct EvidenceElection {
     private var awaitsFilledReplica: Bool {
         let filled = state.replicas.filter { !state.isUnfilled($0) }
         if electable.contains(where: { filled.contains($0.broker) }) { return false }
-        if rules.allowsEmptied { return filled.contains { silent.contains($0) && isLive($0) } }
+        if rules.allowsEmptied {
+            return filled.filter(silent.contains).contains {
+                isLive($0)
+                    || state.directory(on: $0) == ReplicaDirectory.emptied
+                        && rules.isLive($0, ReplicaDirectory.unassigned)
+            }
+        }
         return filled.contains { state.directory(on: $0) != ReplicaDirectory.emptied }
     }
 

@@ -85,7 +85,7 @@ extension PartitionState {
         } else if new.isr.isEmpty, eligible.isEmpty, before != .none, isLive(before) {
             elect(before, unclean: true)
         } else if rules.allowsUnclean || Canary.electsAnyone.isChosen,
-            let next = replicas.first(where: { isLive($0) && !isUnfilled($0) }) ?? replicas.first(where: isLive) ?? emptied(rules)
+            let next = replicas.first(where: { isLive($0) && !isUnfilled($0) }) ?? emptied(rules) ?? replicas.first(where: isLive)
         {
             new.isr = []
             elect(next, unclean: true)

@@ -88,6 +88,16 @@ struct ReassignmentTests {
         #expect(try cluster.partition("a", 1).replicas.count == 1)
     }
 
+    @Test func `cancelling never deletes the only in-sync replica`() throws {
+        var cluster = try cluster([1, 2])
+        #expect(try cluster.set(.topic("a"), "unclean.leader.election.enable", "true") == nil)
+        #expect(try move(&cluster, to: [3, 4]) == nil)
+        try sync(&cluster, [1, 3])
+        try cluster.fence(1)
+        #expect(try move(&cluster, to: nil)?.code == .invalidReplicaAssignment)
+        #expect(try cluster.partition("a").isr == [3])
+    }
+
     @Test func `what cannot be is refused`() throws {
         var cluster = try cluster([1, 2])
         #expect(try move(&cluster, to: [1, 9])?.code == .invalidReplicaAssignment)

@@ -19,6 +19,8 @@ package final class PartitionLoader {
     private let recovery: LogRecovery
     /// The partitions whose replicas the metadata log has changed.
     private var reassigned: Set<TopicIDPartition> = []
+    /// A sole replica's state keeps no trace of such an election.
+    private var electedUncleanly: Set<TopicIDPartition> = []
     /// The topics that the metadata log shows as deleted. Their directories are removed and not kept as strays.
     private var deletedTopics: Set<TopicID> = []
     /// By log directory, while the jobs are planned.
@@ -46,8 +48,9 @@ package final class PartitionLoader {
 
     package func noteChanges(_ records: [MetadataRecord]) {
         for case .topicDeleted(let id) in records { deletedTopics.insert(id) }
-        for case .partitionChanged(let key, let change) in records where change.replicas != nil {
-            reassigned.insert(key)
+        for case .partitionChanged(let key, let change) in records {
+            if change.replicas != nil { reassigned.insert(key) }
+            if change.isUncleanElection { electedUncleanly.insert(key) }
         }
     }
 
@@ -92,7 +95,7 @@ package final class PartitionLoader {
         losses.allLogsOpened()
         assigned.removeAll { losses.isCorrupt($0.partition) }
         if !assigned.isEmpty { controller.assign(assigned) }
-        (deletedTopics, reassigned, summary) = ([], [], RecoverySummary())
+        (deletedTopics, reassigned, electedUncleanly, summary) = ([], [], [], RecoverySummary())
         removeLeftovers()
     }
 
@@ -206,7 +209,7 @@ package final class PartitionLoader {
     private func wasMovedCleanly(_ key: TopicIDPartition, _ state: PartitionState) -> Bool {
         loop.image.metadataVersion >= .balancing && reassigned.contains(key) && state.leader != .none
             && state.isr.count == state.replicas.count && state.isr.count > 1 && state.uncleanEpoch == nil
-            && state.unverifiedEpoch == nil
+            && state.unverifiedEpoch == nil && !electedUncleanly.contains(key)
     }
 
     /// Every replica was reported lost before this start. What is left here is then opened, so that it can be elected.

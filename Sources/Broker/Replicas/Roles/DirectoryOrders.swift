@@ -17,6 +17,8 @@ struct DirectoryOrder: Sendable {
         case retire(delayMs: Int64, mayReturn: Bool)
         /// The same for a corrupt replica, which is kept like a saved tail: the other replicas may be corrupt elsewhere.
         case saveCorrupt
+        /// The same for an intact replica that may have the only copy of some records.
+        case keepAsStray
         /// Remove what there is of a copy that is not wanted any more.
         case discard(LogMove)
     }
@@ -53,6 +55,11 @@ struct DirectoryOrder: Sendable {
                 directory.checkpoints.forget(partition, topicID, mayReturn: true)
                 guard directory.disk.exists(partition.description) else { return .retired(nil) }
                 do { try directory.saveCorrupt(partition, topicID: topicID, now: now) } catch { throw .disk(error) }
+                return .retired(nil)
+            case .keepAsStray:
+                directory.checkpoints.forget(partition, topicID, mayReturn: true)
+                guard directory.disk.exists(partition.description) else { return .retired(nil) }
+                do { try directory.markStray(partition, topicID: topicID) } catch { throw .disk(error) }
                 return .retired(nil)
             case .discard(let move):
                 move.abandon()

@@ -94,7 +94,7 @@ package final class LogProvisioner: LoopService {
             }
             switch order.task {
             case .retire(let delayMs, _): retired(order, outcome, delayMs: delayMs)
-            case .discard, .saveCorrupt: retired(order, outcome, delayMs: 0)
+            case .discard, .saveCorrupt, .keepAsStray: retired(order, outcome, delayMs: 0)
             case .make, .open:
                 if topic.beingMade.removeValue(forKey: order.partition.partition) != nil {
                     install(replica(order, outcome, of: topic, in: directory), of: topic, in: directory)

@@ -165,7 +165,7 @@ package final class Reconciler: LoopService {
         _ assigned: inout [DirectoryAssignment]
     ) {
         let (own, index) = (loop.nodeID, partition.id.partition)
-        guard state.replicas.contains(own) else { return removeReassigned(partition, of: topic) }
+        guard state.replicas.contains(own) else { return removeReassigned(partition, of: topic, state) }
         roles.assign(state, to: partition)
         // A re-created replica may report its directory once the partition has a leader.
         if state.directory(on: own).map(Self.unknownDirectories.contains) == true, state.leader != .none,
@@ -249,16 +249,27 @@ package final class Reconciler: LoopService {
         return .done
     }
 
-    private func removeReassigned(_ partition: Partition, of topic: RunningTopic) {
-        loop.log(
-            .info, "A partition was reassigned to other brokers; deleting the local replica.",
-            partition.id.logFields)
+    private func removeReassigned(_ partition: Partition, of topic: RunningTopic, _ state: PartitionState) {
+        let isKept = partition.mayHaveAbandonedRecords(in: state)
+        if isKept {
+            provisioner.logStray(
+                partition.id, topic.id, on: partition.disk,
+                "it was reassigned after an election whose winner may lack some of its records")
+        } else {
+            loop.log(
+                .info, "A partition was reassigned to other brokers; deleting the local replica.",
+                partition.id.logFields)
+        }
         (topic.partitions[Int(partition.id.partition)], topic.isStale) = (nil, true)
         deferred.remove(partition.id.partition, of: topic.id)
-        delete(partition, of: topic, "it was reassigned to other brokers", .notLeaderOrFollower)
+        delete(
+            partition, of: topic, "it was reassigned to other brokers", .notLeaderOrFollower, isKept: isKept)
     }
 
-    private func delete(_ partition: Partition, of topic: RunningTopic, _ reason: String, _ code: ErrorCode) {
+    private func delete(
+        _ partition: Partition, of topic: RunningTopic, _ reason: String, _ code: ErrorCode,
+        isKept: Bool = false
+    ) {
         let (wasReleased, wasCorrupt) = (mover.isReplacing(partition), losses.forget(partition.key))
         mover.cancel(of: partition, topic)
         loop.schedule.remove(partition)
@@ -274,7 +285,7 @@ package final class Reconciler: LoopService {
             wasCorrupt && !wasOnline && !wasReleased && topicExists
             ? .saveCorrupt
             : .retire(delayMs: wasOnline ? topic.config.log.fileDeleteDelayMs : 0, mayReturn: topicExists)
-        provisioner.enqueue(task, partition.id.partition, of: topic, in: directory)
+        provisioner.enqueue(isKept ? .keepAsStray : task, partition.id.partition, of: topic, in: directory)
     }
 }
 
