@@ -159,3 +159,17 @@ def test_records_from_the_future_are_not_evicted_without_a_local_retention(start
     write_at(cluster, now_ms() + 2 * HOUR, [b"value"])
     wait_restore_point(cluster)
     assert offset(cluster, "t", EARLIEST_LOCAL) == 0 and cluster.values("t") == {0: [b"value"]}
+
+
+def test_a_lease_that_cannot_be_renewed_is_reported(start, tmp_path):
+    fill(start(), BACKED_UP, [b"value"]).crash()
+    cluster = start(1, {"remote.storage.restore.lease.ms": 1000})
+    cluster.tool("cluster", "restore", "--from", f"file://{tmp_path}/bucket")
+    cluster.stop()
+    (leases,) = tmp_path.glob("bucket/*/leases")
+    shutil.rmtree(leases)
+    leases.touch()
+    cluster.start()
+    eventually(lambda: "cannot renew its lease" in cluster.tool("cluster", "status", code=None), 30, every=0.3)
+    leases.unlink()
+    eventually(lambda: "cannot renew" not in cluster.tool("cluster", "status", code=None), 30, every=0.3)

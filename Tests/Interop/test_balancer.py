@@ -92,6 +92,23 @@ def test_a_partial_copy_does_not_replace_a_sole_replica_that_is_away(new_cluster
     assert cluster.values("t") == values
 
 
+def test_a_paused_broker_keeps_the_records_that_an_unclean_election_gave_up(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS).start()
+    first, _, away = cluster.servers
+    cluster.create("t", [[3]])
+    cluster.write("t", {0: [b"only copy"]})
+    away.pause()
+    try:
+        eventually(lambda: cluster.topics()["t"][0].leader < 0, 30)
+        for words in ["reassign", "t", "--replicas", "2"], ["elect", "t", "--unclean"]:
+            done = needletail("topic", *words, "-b", first.bootstrap)
+            assert done.returncode == 0, done.stderr
+        eventually(lambda: replicas(cluster, "t") == [[2]], 30)
+    finally:
+        away.resume()
+    eventually(lambda: any(b"only copy" in log.read_bytes() for log in away.log_dirs[0].glob("*-stray/*.log")), 30)
+
+
 def test_the_modes_repair_racks_replace_a_lost_broker_and_use_it_again(new_cluster):
     cluster = new_cluster(3, SHORT_WAITS | {"balancer.interval.ms": 500, "balancer.broker.timeout.ms": 1000})
     for server, rack in zip(cluster.servers, "aab", strict=True):

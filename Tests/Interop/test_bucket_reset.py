@@ -104,6 +104,17 @@ def test_a_gap_after_a_partial_upload_is_reported_until_it_is_trimmed(start, tmp
     assert offset(cluster, "t", LAST_TIERED) == 500
 
 
+def test_a_topic_without_uploads_is_uploaded_again(start, tmp_path):
+    cluster = start()
+    cluster.tool("topic", "alter", "t", "--config=remote.log.copy.disable=true", "--config=local.retention.ms=-2")
+    reset(cluster, tmp_path)
+    assert "tiered topic t" in cluster.tool("config", "set", "--cluster", "log.cleanup.policy=compact", code=1)
+    lift_limit(cluster)
+    wait_status(cluster, "only copy", shown=False)
+    elect(cluster, 2, 1)
+    assert cluster.values("t") == {0: OLD}
+
+
 def test_a_follower_that_ends_before_its_leaders_start_keeps_its_log_until_the_reset(start, tmp_path):
     cluster = start()
     first = cluster.servers[0]

@@ -11,11 +11,13 @@ final class BalanceCommands {
     private unowned let cluster: Cluster
     private var cordoned: Set<Int32> = []
     private var jobs: [any BalanceJob] = []
-    private var hasSetMode: Bool = false
+    private var hasSetMode: Bool
 
     private var world: World { cluster.world }
 
-    init(cluster: Cluster) { self.cluster = cluster }
+    init(cluster: Cluster, properties: [String: String]) {
+        (self.cluster, hasSetMode) = (cluster, properties[BalancerProperties.mode.name] != nil)
+    }
 
     /// - Returns: false if nothing had to move.
     func move(isDrain: Bool) -> Bool {

@@ -24,7 +24,7 @@ final class CommandRunner {
     init(_ simulation: SimulationOptions, cluster: Cluster) {
         (self.simulation, self.cluster) = (simulation, cluster)
         (backups, redrives) = (BackupCommands(cluster: cluster), RedriveCommands(cluster: cluster))
-        moves = BalanceCommands(cluster: cluster)
+        moves = BalanceCommands(cluster: cluster, properties: simulation.properties)
         guards = GuardCommands(cluster: cluster)
     }
 

@@ -279,3 +279,17 @@ struct JournalTests {
     try bench.write()
     #expect(try bench.read().offsets == [0, 1, 2, 3, 4])
 }
+
+@Test func `a reused buffer pads each write with zeros`() {
+    let buffer = JournalBuffer()
+    var random = SeededGenerator(seed: 1)
+    for _ in 0..<300 {
+        let count = [Int.random(in: 1...9000, using: &random), Int.random(in: 4000...4096, using: &random)].randomElement(using: &random)!
+        buffer.reserve(count).initializeMemory(as: UInt8.self, repeating: 0xFF)
+        buffer.endReservation()
+        let padding = Array(buffer.finish(number: 1, entriesBefore: 0, id: .zero, fileSize: -1)[buffer.count...])
+        let zeros = padding.count < JournalFormat.sizeStampBytes ? padding.count : padding.count - JournalFormat.sizeStampBytes
+        #expect(padding.starts(with: repeatElement(0, count: zeros)))
+        buffer.clear()
+    }
+}
