@@ -97,8 +97,6 @@ package struct LeaderReplica: Sendable {
 
     private struct Follower {
         let id: BrokerID
-        /// The high watermark when this leader learned of it.
-        let addedAt: Offset
         var report = FollowerReport(end: 0, durable: 0)
         var standing = Standing.out {
             didSet {
@@ -212,7 +210,7 @@ package struct LeaderReplica: Sendable {
         wasExpansionRefused = false
         pauseMs = Self.pauseMinMs
         if followers.count != ids.count || !followers.allSatisfy({ ids.contains($0.id) }) {
-            followers = ids.sorted().map { id in followers.first { $0.id == id } ?? Follower(id: id, addedAt: highWatermark) }
+            followers = ids.sorted().map { id in followers.first { $0.id == id } ?? Follower(id: id) }
         }
         for i in followers.indices { followers[i].standing = isr.contains(followers[i].id) ? .inSync : .out }
     }
@@ -240,8 +238,6 @@ package struct LeaderReplica: Sendable {
     private func joins(_ follower: Follower) -> Bool {
         follower.standing != .inSync && position(of: follower) >= max(highWatermark, termStart, follower.rejoinsAt)
             && follower.report.start >= startOffset && isAdmissible(follower)
-            // Under write caching too: the end of a move deletes a replica that has these records on its disk.
-            && (fillingCount == 0 || follower.report.durable >= follower.addedAt)
     }
 
     /// An ISR that is too small takes a slow replica rather than none.

@@ -28,8 +28,6 @@ struct ReplicaLog {
     private(set) var isSyncing: Bool = false
     private var writeCaching: Bool
     private var owesCheckpoint: Bool = false
-    /// An fsync was requested under write caching while another was running.
-    private var owesSync: Bool = false
     private var bypassesJournal: Bool = false
     /// A commit waits for the last append to become durable.
     private var delaysCommits: Bool = false
@@ -250,7 +248,6 @@ struct ReplicaLog {
     {
         detachIfOffline(partition)
         if checkpoint, log != nil { owesCheckpoint = true }
-        if isSyncing, writeCaching { owesSync = true }
         return try nextSync(of: partition, loop, isAwaited: true)
     }
 
@@ -283,9 +280,9 @@ struct ReplicaLog {
     private mutating func nextSync(of partition: Partition, _ loop: LoopID, isAwaited: Bool) throws(DiskError)
         -> SyncRequest?
     {
-        let isDue = isAwaited || owesSync || owesCheckpoint || unsyncedBytes >= Self.unsyncedBytesMax
+        let isDue = isAwaited || owesCheckpoint || unsyncedBytes >= Self.unsyncedBytesMax
         guard isDue, !isSyncing, let log else { return nil }
-        defer { (owesSync, owesCheckpoint) = (false, false) }
+        defer { owesCheckpoint = false }
         var sync: LogSync?
         do { sync = try log.beginSync(checkpoint: owesCheckpoint) } catch {
             // A checkpoint writes indexes. Commits need not wait until there is space for them.

@@ -41,7 +41,6 @@ extension Controller {
                     "The replication factor is changed from \(current) to \(target.count)")
             }
             next.move(to: target) { draft.image.brokers[$0]?.defaultDirectory ?? ReplicaDirectory.unassigned }
-            next.keepRequiredInSync(of: state, rules[topic])
         } else {
             guard state.isMoving else { throw MetadataError(.noReassignmentInProgress, "No partition reassignment is in progress.") }
             next.moveBack()
@@ -147,12 +146,6 @@ extension PartitionState {
         // It may be moving already: what came for an earlier target is still new, and who was to go may be wanted again.
         removing = leaving
         adding = Set(adding + coming).sorted()
-    }
-
-    /// The replica count caps `min.insync.replicas`. Without the old cap, writes would fail until the copy is done.
-    mutating func keepRequiredInSync(of old: PartitionState, _ rules: ElectionRules) {
-        guard rules.version >= .balancing, !old.isMoving, old.replicas.count < rules.inSyncMin else { return }
-        inSyncLimit = old.inSyncLimit ?? Int32(old.replicas.count)
     }
 
     /// As it was before.

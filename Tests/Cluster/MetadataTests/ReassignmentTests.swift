@@ -79,11 +79,9 @@ struct ReassignmentTests {
         #expect((state.replicas, state.leader, state.leaderEpoch) == ([1, 3], 1, 2))
     }
 
-    @Test func `a move changes neither the required ISR nor the factor of new partitions`() throws {
-        var cluster = try Cluster.replicated()
-        try cluster.create(NewTopic(name: "a", assignments: [(0, [1])], configs: [("min.insync.replicas", "2")]))
+    @Test func `a move does not raise the replication factor of new partitions`() throws {
+        var cluster = try cluster([1])
         #expect(try move(&cluster, to: [2]) == nil)
-        #expect(try cluster.partition("a").requiredInSync(2) == 1)
         try cluster.run(.createPartitions([NewPartitions(topic: "a", count: 2)], validateOnly: false))
         #expect(try cluster.partition("a", 1).replicas.count == 1)
     }

@@ -19,8 +19,8 @@ package final class PartitionLoader {
     private let recovery: LogRecovery
     /// The partitions whose replicas the metadata log has changed.
     private var reassigned: Set<TopicIDPartition> = []
-    /// A sole replica's state keeps no trace of such an election.
-    private var electedUncleanly: Set<TopicIDPartition> = []
+    /// A partition's state keeps no trace of what it lost while it had one replica.
+    private var mayHaveLostRecords: Set<TopicIDPartition> = []
     /// The topics that the metadata log shows as deleted. Their directories are removed and not kept as strays.
     private var deletedTopics: Set<TopicID> = []
     /// By log directory, while the jobs are planned.
@@ -50,7 +50,7 @@ package final class PartitionLoader {
         for case .topicDeleted(let id) in records { deletedTopics.insert(id) }
         for case .partitionChanged(let key, let change) in records {
             if change.replicas != nil { reassigned.insert(key) }
-            if change.isUncleanElection { electedUncleanly.insert(key) }
+            if change.isUncleanElection || change.replicas?.count == 1 { mayHaveLostRecords.insert(key) }
         }
     }
 
@@ -95,7 +95,7 @@ package final class PartitionLoader {
         losses.allLogsOpened()
         assigned.removeAll { losses.isCorrupt($0.partition) }
         if !assigned.isEmpty { controller.assign(assigned) }
-        (deletedTopics, reassigned, electedUncleanly, summary) = ([], [], [], RecoverySummary())
+        (deletedTopics, reassigned, mayHaveLostRecords, summary) = ([], [], [], RecoverySummary())
         removeLeftovers()
     }
 
@@ -146,6 +146,11 @@ package final class PartitionLoader {
                 let isRedundant =
                     wasMovedCleanly(TopicIDPartition(topic: topic, partition: id.partition), state)
                     && (try? directories[index].directory?.topicID(of: id)) == topic
+                if isRedundant {
+                    loop.log(
+                        .info, "A partition was reassigned to other brokers; deleting the local replica.",
+                        id.logFields)
+                }
                 setAside(
                     id, topic, in: index, isDeleted: isRedundant,
                     "the partition is not assigned to this broker")
@@ -209,7 +214,8 @@ package final class PartitionLoader {
     private func wasMovedCleanly(_ key: TopicIDPartition, _ state: PartitionState) -> Bool {
         loop.image.metadataVersion >= .balancing && reassigned.contains(key) && state.leader != .none
             && state.isr.count == state.replicas.count && state.isr.count > 1 && state.uncleanEpoch == nil
-            && state.unverifiedEpoch == nil && !electedUncleanly.contains(key)
+            && state.unverifiedEpoch == nil && !mayHaveLostRecords.contains(key)
+            && loop.image.remote.reupload(of: key) == nil
     }
 
     /// Every replica was reported lost before this start. What is left here is then opened, so that it can be elected.

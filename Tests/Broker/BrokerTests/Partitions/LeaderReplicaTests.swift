@@ -36,13 +36,6 @@ struct LeaderReplicaTests {
         #expect(leader.step(.synced(upTo: 12)) == [])
     }
 
-    @Test func `with write caching a new replica joins only after an fsync of the older records`() {
-        var leader = leader(isr: [2], writeCaching: true)
-        leader.fillingCount = 1
-        #expect(leader.step(report(10, durable: 0, by: 3)) == [])
-        #expect(leader.step(report(10, by: 3)).proposal?.map(\.broker) == [2, 3])
-    }
-
     @Test func `switching write caching on commits what waited for the disk`() {
         var leader = LeaderReplica(endOffset: 10, durableOffset: 4, highWatermark: 4, writeCaching: false)
         #expect(leader.step(.configured(writeCaching: true, inSyncMin: 1)) == [.advanceHighWatermark(to: 10)])
