@@ -3,7 +3,7 @@ package import Vocabulary
 
 /// What the maintenance of local logs needs from the storage that holds their older records.
 package protocol RemoteTier: AnyObject {
-    /// At the last check, the store responded but lacked the cluster's objects.
+    /// At the last check, the store responded but lacked or refused the cluster's objects.
     var isStoreLost: Bool { get }
 
     /// Updates `isStoreLost`, which takes long if the store hangs.

@@ -20,7 +20,7 @@ package final class StoreMonitor {
     private var waiting: [Completion] = []
     /// Nil unless a request for the marker is in flight. Those who wait for the next one.
     private var verifications: [Completion]?
-    private var lastCheck: (time: Instant, failedRequests: UInt64)?
+    private var lastCheck: (time: Instant, failedRequests: UInt64, pointProblem: String?)?
     private var isChecking: Bool = false
     private var errorLine: RepeatedLine = RepeatedLine()
 
@@ -33,16 +33,17 @@ package final class StoreMonitor {
 
     package var isVerified: Bool { marker != nil && verifiedMarker == marker }
 
-    /// At the start, after any request has failed, and rarely otherwise.
+    /// At the start, after a request or a restore point has failed, and rarely otherwise.
     package func checkIfDue() {
         let failures = loop.remote.storage.counters.failedRequests
+        let problem = loop.image.remote.schedule.problem
         let isRecent =
             lastCheck.map {
-                $0.failedRequests == failures
+                $0.failedRequests == failures && (problem == nil || problem == $0.pointProblem)
                     && loop.now.milliseconds(since: $0.time) < loop.remoteSettings.leaseMs / 4
             } ?? false
         guard !isChecking, !isVerified || !isRecent else { return }
-        (isChecking, lastCheck) = (true, (loop.now, failures))
+        (isChecking, lastCheck) = (true, (loop.now, failures, problem))
         let finish: Completion = { [unowned self] _ in isChecking = false }
         isVerified ? verify(finish) : prepare(finish)
     }
@@ -124,7 +125,9 @@ package final class StoreMonitor {
                                 .notFound,
                                 "\(loop.remoteSettings.url) lacks the cluster's marker \(key)\(cause)")))
                 }
-            case .failure(let error): completion(record(error))
+            case .failure(let error):
+                if error.mayMeanLostBucket { verifiedMarker = nil }
+                completion(record(error))
             }
         }
     }
@@ -139,4 +142,9 @@ package final class StoreMonitor {
         }
         return error
     }
+}
+
+extension ObjectError {
+    /// A store refuses requests for a bucket that was deleted, or whose account was closed.
+    package var mayMeanLostBucket: Bool { reason != .unavailable }
 }

@@ -3,6 +3,7 @@ import CommitLog
 import Configuration
 import Metadata
 import Partitions
+import Ports
 import RemoteLog
 import RemoteReads
 import Replication
@@ -120,11 +121,12 @@ package final class UploadSkipper: RecordSkipper {
             completion.take()?(nil)
         }
         read(partition, from: leaderStart, until: deadline) { result in
-            guard case .failure(let error) = result, error.isDataLoss, let reader = partition.reader,
+            guard case .failure(.store(let error)) = result, error.mayMeanLostBucket,
+                let reader = partition.reader,
                 reader.endOffset < leaderStart,
                 reader.endOffset > max(reader.startOffset, partition.tier.logStart)
             else { return finish(result) }
-            loss = error
+            loss = .store(error)
         }
     }
 

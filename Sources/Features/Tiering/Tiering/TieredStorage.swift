@@ -117,7 +117,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
 
     // MARK: - RemoteTier
 
-    var isStoreLost: Bool { isRunning && loop.remote.storage.counters.storeError?.reason == .notFound }
+    var isStoreLost: Bool { isRunning && loop.remote.storage.counters.storeError?.mayMeanLostBucket == true }
 
     func checkStore(completion: @escaping () -> Void) {
         isRunning && store.isVerified ? store.verify { _ in completion() } : completion()
