@@ -173,3 +173,13 @@ def test_a_lease_that_cannot_be_renewed_is_reported(start, tmp_path):
     eventually(lambda: "cannot renew its lease" in cluster.tool("cluster", "status", code=None), 30, every=0.3)
     leases.unlink()
     eventually(lambda: "cannot renew" not in cluster.tool("cluster", "status", code=None), 30, every=0.3)
+
+
+def test_a_sole_replica_without_uploads_is_backed_up_again_after_a_reset(start, tmp_path):
+    cluster = fill(start(), BACKED_UP, [b"value"])
+    stop_uploads(cluster)
+    (tmp_path / "bucket").rename(tmp_path / "lost")
+    cluster.tool("cluster", "reset-bucket", "--yes")
+    wait_restore_point(cluster)
+    cluster.tool("topic", "restore", "t", "--as", "copy")
+    assert cluster.values("copy") == {0: [b"value"]}

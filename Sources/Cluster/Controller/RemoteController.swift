@@ -103,7 +103,8 @@ struct RemoteController {
         else { return [] }
         let forgotten = MetadataRecord.remote(.log(key, log.withoutManifest))
         guard image.metadataVersion >= .reuploads, !manifest.isBackup, let state = image.partitions[key],
-            state.replicas.count > 1
+            let topic = image.topics[key.topic],
+            state.replicas.count > 1 || controller.configs.topicSettings(topic.name).isRemoteCopyDisabled
         else { return [forgotten] }
         let earlier = image.remote.reupload(of: key)
         let reupload = Reupload(

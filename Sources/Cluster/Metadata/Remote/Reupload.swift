@@ -1,6 +1,6 @@
 package import Vocabulary
 
-/// A replicated partition whose local log is uploaded again after a reset of the bucket.
+/// A partition whose local log is uploaded again after a reset of the bucket.
 ///
 /// Its replicas have evicted different records, so until then the oldest may be on one replica only.
 package struct Reupload: Hashable, Sendable {

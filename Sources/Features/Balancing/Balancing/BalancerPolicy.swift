@@ -66,11 +66,11 @@ package struct BalancerPolicy: Sendable {
     /// Replicas of a tiered partition start at different offsets. While the bucket lacks its records, a move or a new
     /// leader could delete the only copy of the oldest.
     package func awaitsBucket(_ partition: ClusterModel.Partition) -> Bool {
-        guard let topic = image.topic(named: partition.name.topic), partition.replicas.count > 1 else {
-            return false
-        }
+        guard let topic = image.topic(named: partition.name.topic) else { return false }
         let key = TopicIDPartition(topic: topic.id, partition: partition.name.partition)
-        if isStoreLost, image.remote[key]?.manifest?.isBackup == false { return true }
+        if isStoreLost, partition.replicas.count > 1, image.remote[key]?.manifest?.isBackup == false {
+            return true
+        }
         return image.remote.reupload(of: key) != nil
     }
 
