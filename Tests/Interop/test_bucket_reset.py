@@ -115,15 +115,22 @@ def test_a_topic_without_uploads_is_uploaded_again(start, tmp_path):
     assert cluster.values("t") == {0: OLD}
 
 
-def test_a_follower_that_ends_before_its_leaders_start_keeps_its_log_until_the_reset(start, tmp_path):
+@pytest.mark.parametrize("refuses", [False, True], ids=["emptied", "refusing"])
+def test_a_follower_that_ends_before_its_leaders_start_keeps_its_log_until_the_reset(start, tmp_path, refuses):
     cluster = start()
     first = cluster.servers[0]
     first.stop()
     write_at(cluster, now_ms() - 2 * HOUR, [b"evicted"])
     wait_evicted(cluster, "t")
-    (tmp_path / "bucket").rename(tmp_path / "lost")
+    bucket = tmp_path / "bucket"
+    bucket.rename(tmp_path / "lost")
+    if refuses:
+        bucket.symlink_to(bucket)
     first.start(40)
     eventually(lambda: logged(first, "A follower may have the only copy"), 30)
+    if refuses:
+        wait_status(cluster, "symbolic links")
+        bucket.unlink()
     assert any(OLD[0] in path.read_bytes() for path in first.partition_directory("t").glob("*.log"))
     assert "t-0 on broker 1" in cluster.tool("cluster", "reset-bucket", "--yes", code=1)
     cluster.tool("cluster", "reset-bucket", "--yes", "--force")
