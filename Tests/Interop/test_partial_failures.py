@@ -159,6 +159,10 @@ def test_one_blocked_loop_keeps_no_consumer_on_the_other(cluster, blocked):
             writer.send(frame(1, 4, fetch_body("t")))
             eventually(is_sent_away, RECOVERY_SECONDS, 0.2, "an error or a closed connection")
             eventually(lambda: logged(victim, "is blocked"), RECOVERY_SECONDS, what="the watchdog")
+            # No new connection waits in the mailbox of the blocked loop either.
+            for _ in range(2):
+                with Connection(victim.address) as reader:
+                    eventually(is_sent_away, RECOVERY_SECONDS, 0.2, "an error or a closed connection")
             sample = f'cluster_node_fault{{node_id="{victim.number}",cause="stall"}} 1'
             eventually(lambda: sample in http_get(victim, "/metrics")[1], RECOVERY_SECONDS, what="the metric")
         finally:

@@ -130,6 +130,7 @@ extension LoopThread {
             if loop == id {
                 adopt(descriptor, listener: listener, peer: address, port: port)
             } else {
+                context.watchdog.assign(socket: descriptor, to: loop)
                 context.mailboxes[loop.index].post(
                     .adopt(descriptor: descriptor, listener: listener, peer: address, port: port))
             }

@@ -260,6 +260,8 @@ final class LoopThread<Logic: LoopLogic> {
             switch message {
             case .broker(let message): logic.deliver(message, now: now)
             case .adopt(let descriptor, let listener, let peer, let port):
+                // It may be closed without becoming a connection.
+                watched.remove(socket: descriptor)
                 adopt(descriptor, listener: listener, peer: peer, port: port)
             case .moved(let moved): adopt(moved)
             case .adminClient(let client): adopt(client)
@@ -338,6 +340,7 @@ final class LoopThread<Logic: LoopLogic> {
             descriptor: connection.descriptor, origin: origin, peer: broker.peer,
             peerPort: broker.peerPort, limits: connection.limits, memory: connection.memory,
             transport: broker.transport, usage: broker.usage, received: received, tls: connection.release())
+        context.watchdog.assign(socket: moved.descriptor, to: target)
         context.mailboxes[target.index].post(.moved(moved))
     }
 

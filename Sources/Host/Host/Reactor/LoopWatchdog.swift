@@ -56,6 +56,11 @@ final class LoopWatchdog: Sendable {
         return loop
     }
 
+    /// Call before a socket is posted to another loop, which may be blocked and then never takes it.
+    func assign(socket: Int32, to id: LoopID) {
+        loops.withLock { $0.first { $0.id == id } }?.add(socket: socket)
+    }
+
     /// It counts its own checks and not the time, so a pause of the whole process disconnects no client.
     /// - Parameter hasPeers: whether the clients have another broker to go to.
     @_optimize(none)
@@ -73,7 +78,11 @@ final class LoopWatchdog: Sendable {
                     let checksMax = limitMs / Self.intervalMs + 1
                     guard checks >= checksMax, hasPeers() else { continue }
                     loop.refuseWaitingClients()
-                    if checks > checksMax { continue }
+                    if checks > checksMax {
+                        // Other loops keep passing connections to it.
+                        _ = loop.disconnect()
+                        continue
+                    }
                     // Only loop 0 notices stale metadata, so without it the other data loops would keep their clients.
                     let affected = loop.id == LoopID(0) ? all.filter { $0.id.index >= 0 } : [loop]
                     let count = affected.reduce(0) { $0 + $1.disconnect() }
