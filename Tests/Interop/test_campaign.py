@@ -54,6 +54,8 @@ class AsyncLoad(Load):
     async def send(self) -> None:
         producer = aiokafka.AIOKafkaProducer(
             bootstrap_servers=self.bootstrap, enable_idempotence=True, request_timeout_ms=3000, retry_backoff_ms=50)
+        # aiokafka has no delivery timeout, and drops a batch that finds no leader within the request timeout.
+        producer._message_accumulator._batch_ttl = 120
         await producer.start()
         number, under_way = 0, []
         while not self.is_over:
@@ -61,8 +63,11 @@ class AsyncLoad(Load):
             number += 1
             await asyncio.sleep(0.001)
         for number, sent in under_way:
-            done = await sent
-            self.take(done.partition, done.offset, number)
+            try:
+                done = await sent
+                self.take(done.partition, done.offset, number)
+            except aiokafka.errors.KafkaError as error:
+                self.failed[type(error).__name__] += 1
         await producer.stop()
 
 
