@@ -30,7 +30,8 @@ package struct TierState {
         get { box?.value }
         set {
             box = newValue.map(Box.init)
-            if !hasRemoteRecords { leaderStart = 0 }
+            // DeleteRecords waits until a follower has reported the new start, which the metadata now guarantees.
+            if !hasRemoteRecords { leaderStart = min(leaderStart, newValue?.start ?? 0) }
         }
     }
 
