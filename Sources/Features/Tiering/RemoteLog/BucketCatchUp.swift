@@ -49,6 +49,8 @@ package struct BucketCatchUp {
             catchingUpWith: stored.remote, name: BucketLayout.fileName(of: newest), id: id, of: history
         ) {
             isTiered($0) && (point.behind[$0] == nil || stored.remote[$0]?.manifest != nil)
+                // A point that was being written when the bucket was emptied names the lost objects.
+                && (id > image.lastOffset.value || image.remote.reupload(of: $0) == nil)
         }
         if id > image.lastOffset.value {
             records += Self.retentionChanges(from: image, to: stored)
