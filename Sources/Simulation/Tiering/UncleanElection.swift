@@ -47,24 +47,26 @@ struct UncleanElection {
         steps.wait(upToMs: 600)
     }
 
+    private func isolate(_ node: SimulatedNode) {
+        for other in cluster.nodes where other !== node {
+            cluster.network.block(NetworkPath(from: node.host, to: other.host))
+            cluster.network.block(NetworkPath(from: other.host, to: node.host))
+        }
+    }
+
     /// - Parameter isIsolated: the old leader keeps running, and can still upload.
     private func replace(_ leader: SimulatedNode, by absent: SimulatedNode, isIsolated: Bool) {
         writeUntilUploaded()
         steps.world.note(.world, "UNCLEAN ELECTION of broker", absent.number)
         log.beginUncertainty()
-        if isIsolated {
-            for other in cluster.nodes where other !== leader {
-                cluster.network.block(NetworkPath(from: leader.host, to: other.host))
-                cluster.network.block(NetworkPath(from: other.host, to: leader.host))
-            }
-        } else {
-            steps.halt(leader, by: steps.pick([.kill, .power]))
-        }
+        if isIsolated { isolate(leader) } else { steps.halt(leader, by: steps.pick([.kill, .power])) }
         producer.isQuiet = true
         steps.start(absent)
         let topic = ElectLeadersRequest.TopicPartitions(topic: log.topicName, partitions: [log.partition])
         let request = ElectLeadersRequest(electionType: 1, topicPartitions: [topic], timeoutMs: 1000)
         steps.require("an unclean election succeeds", everyMs: 200) {
+            // The end of an earlier fault may have opened some of the paths.
+            if isIsolated { isolate(leader) }
             _ = admin.call(request, version: 2, at: absent.host)
             return cluster.leader(of: log.id)?.node === absent && producer.isAnswered
         }
