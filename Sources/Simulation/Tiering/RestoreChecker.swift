@@ -55,7 +55,8 @@ struct RestoreChecker {
             where log[offset]?.confirmedAtMs ?? .max < momentMs {
                 throw Violation(
                     "a restore has everything before its point",
-                    "\(log.id) has \(offsets), and lacks offset \(offset)")
+                    "\(log.id) has \(offsets), and lacks offset \(offset), confirmed at \(log[offset]?.confirmedAtMs ?? -1); the point is of \(pointMs) to \(momentMs)"
+                )
             }
         }
     }
