@@ -38,7 +38,9 @@ struct RestoreChecker {
         guard let point = try? RestorePoint.decode(bytes, key: "").get() else {
             throw Violation("a restore point can be decoded", "it has \(bytes.count) bytes")
         }
-        let (image, pointMs) = (point.image, point.time.milliseconds - cluster.pastSkewsMs.upperBound)
+        // While clocks disagree, the controller uses a peer's, which it knows only to within a round trip.
+        let leadMs = cluster.pastSkewsMs == 0...0 ? 0 : cluster.pastSkewsMs.upperBound + 1000
+        let (image, pointMs) = (point.image, point.time.milliseconds - leadMs)
         let ranges: [(log: RecordLedger, offsets: Range<Int64>)] = (cluster.topics?.logs ?? []).compactMap {
             log in
             guard log.isCertain, log.tieredSinceMs ?? .max < pointMs, let id = image.topicIDs[log.topicName]
