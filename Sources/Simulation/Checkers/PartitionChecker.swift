@@ -166,6 +166,8 @@ struct PartitionChecker {
         let segments = disk.paths(in: "\(partition.id)").filter { $0.hasSuffix(".log") && $0 >= cursor.segment }
         // Of the topics that are compared, only these have their records deleted.
         let deletedEnd = ledgerTopics.contains(partition.id.topic) || partition.tier.isTiered || partition.tier.log != nil ? partition.reader?.startOffset.value ?? 0 : 0
+        // A former leader need not truncate an uncommitted tail that DeleteRecords has passed. No download brings it back.
+        let trimmedEnd = min(deletedEnd, partition.tier.log?.start.value ?? 0)
         for segment in segments {
             if segment != cursor.segment { (cursor.segment, cursor.position) = (segment, 0) }
             guard let bytes = disk.bytes(of: segment) else { return }
@@ -174,7 +176,9 @@ struct PartitionChecker {
             {
                 var hasher = Hasher()
                 bytes[cursor.position..<cursor.position + header.sizeInBytes].withUnsafeBytes { hasher.combine(bytes: $0) }
-                note(Batch(hash: hasher.finalize(), broker: node.number), at: header.baseOffset, of: partition, world)
+                if header.nextOffset > trimmedEnd {
+                    note(Batch(hash: hasher.finalize(), broker: node.number), at: header.baseOffset, of: partition, world)
+                }
                 if header.baseOffset > max(cursor.offset.value, deletedEnd) { cursor.gap = cursor.gap ?? cursor.offset }
                 cursor.position += header.sizeInBytes
                 cursor.offset = Offset(header.nextOffset)
