@@ -62,7 +62,6 @@ def test_neither_a_move_nor_a_failover_deletes_the_only_copy(start, tmp_path):
 
 def test_a_replica_that_was_added_later_uploads_what_a_replaced_disk_has_lost(start, tmp_path):
     cluster = start()
-    cluster.tool("config", "set", "--cluster", "follower.fetch.last.tiered.offset.enable=false")
     reset(cluster, tmp_path)
     elect(cluster, 1, 2, 3)
     first = cluster.servers[0]
