@@ -1,6 +1,7 @@
 """Drains, rebalances and automatic moves: in the cluster, and driven by the client before an upgrade is finalized."""
 
 import json
+import shutil
 import signal
 import subprocess
 import tarfile
@@ -12,6 +13,7 @@ from broker import binary, eventually, needletail
 from cluster import SHORT_WAITS
 from http_api import API
 from stored_data import ARCHIVES, NO_EXPIRY
+from test_backup_guards import elect
 from test_stored_data import closed_recorded_ports  # noqa: F401
 
 
@@ -107,6 +109,32 @@ def test_a_paused_broker_keeps_the_records_that_an_unclean_election_gave_up(new_
     finally:
         away.resume()
     eventually(lambda: any(b"only copy" in log.read_bytes() for log in away.log_dirs[0].glob("*-stray/*.log")), 30)
+
+
+def test_a_returning_broker_keeps_a_log_whose_partition_had_one_replica_meanwhile(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS).start()
+    away = cluster.servers[2]
+    cluster.create("t", [[2, 3]], {"min.insync.replicas": "1"})
+    cluster.write("t", {0: [b"second copy"]})
+    away.stop()
+    for target in [2], [2, 1]:
+        elect(cluster, *target)
+    away.start(40)
+    assert any(b"second copy" in log.read_bytes() for log in away.log_dirs[0].glob("*-stray/*.log"))
+
+
+def test_a_sole_replica_on_a_new_disk_follows_the_leader_that_replaces_it(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS).start()
+    server = cluster.servers[2]
+    cluster.create("t", [[3]])
+    cluster.write("t", {0: [b"lost"]})
+    server.stop()
+    shutil.rmtree(server.log_dirs[0])
+    cluster.format_to_join(server)
+    server.start(40)
+    cluster.tool("topic", "reassign", "t", "--replicas", "3,1")
+    cluster.tool("topic", "elect", "t", "--unclean")
+    eventually(lambda: sorted(cluster.topics()["t"][0].isrs) == [1, 3], 30)
 
 
 def test_the_modes_repair_racks_replace_a_lost_broker_and_use_it_again(new_cluster):

@@ -134,3 +134,23 @@ def test_a_follower_that_ends_before_its_leaders_start_keeps_its_log_until_the_r
     assert "t-0 on broker 1" in cluster.tool("cluster", "reset-bucket", "--yes", code=1)
     cluster.tool("cluster", "reset-bucket", "--yes", "--force")
     cluster.wait_in_sync()
+
+
+def test_a_bucket_that_lacks_only_its_marker_is_not_reset(start, tmp_path):
+    cluster = start()
+    (marker,) = tmp_path.glob("bucket/*/cluster/marker-*")
+    marker.unlink()
+    assert f"{marker.name} as an empty object" in cluster.tool("cluster", "reset-bucket", "--yes", code=1)
+    marker.touch()
+    elect(cluster, 2, 1)
+    assert cluster.values("t") == {0: OLD}
+
+
+def test_a_replica_that_is_reassigned_while_the_bucket_is_lost_is_kept(start, tmp_path):
+    cluster = start()
+    (tmp_path / "bucket").rename(tmp_path / "lost")
+    cluster.write("t", {0: [b"after"]})
+    wait_status(cluster, "Broker 1 cannot use its object store")
+    cluster.tool("topic", "reassign", "t", "--replicas", "2")
+    directory = cluster.servers[0].log_dirs[0]
+    eventually(lambda: any(OLD[0] in path.read_bytes() for path in directory.glob("t-*-stray/*.log")), 30)

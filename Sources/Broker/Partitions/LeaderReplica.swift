@@ -237,7 +237,12 @@ package struct LeaderReplica: Sendable {
     /// It is not in sync, and has what it takes. With an older log start it could bring deleted records back as a leader.
     private func joins(_ follower: Follower) -> Bool {
         follower.standing != .inSync && position(of: follower) >= max(highWatermark, termStart, follower.rejoinsAt)
-            && follower.report.start >= startOffset && isAdmissible(follower)
+            && follower.report.start >= startOffset && isAdmissible(follower) && !lacksUncommittedBacklog(follower)
+    }
+
+    /// Below the minimum ISR the high watermark stands while acks=1 writes go on. A move that ended there would delete them all.
+    private func lacksUncommittedBacklog(_ follower: Follower) -> Bool {
+        fillingCount > 0 && inSyncCount < requiredInSync(inSyncMin) && isLagging(follower) && !follower.pace.isAwaited
     }
 
     /// An ISR that is too small takes a slow replica rather than none.

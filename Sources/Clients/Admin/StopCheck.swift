@@ -11,15 +11,19 @@ package struct StopCheck {
     private static let examplesMax: Int = 5
 
     private let facts: ClusterDiagnosis.Facts
+    private let targets: [TopicPartition: [Int32]]
     private let acceptsUnavoidable: Bool
     /// Nodes that cannot be relied on, although an ISR may still list them.
     private let unhealthy: Set<Int32>
 
     /// - Parameters:
     ///   - facts: with all topics of the nodes in question, and their `minInSync`.
+    ///   - targets: the replicas after each reassignment in progress, which may end before the nodes stop.
     ///   - acceptsUnavoidable: where even a healthy cluster has too few other replicas or voters, all of those suffice.
-    package init(_ facts: ClusterDiagnosis.Facts, acceptsUnavoidable: Bool) {
-        (self.facts, self.acceptsUnavoidable) = (facts, acceptsUnavoidable)
+    package init(
+        _ facts: ClusterDiagnosis.Facts, targets: [TopicPartition: [Int32]] = [:], acceptsUnavoidable: Bool
+    ) {
+        (self.facts, self.targets, self.acceptsUnavoidable) = (facts, targets, acceptsUnavoidable)
         let faulty = facts.faults.filter { !$0.isRecovering && $0.cause != "clock" }.map(\.nodeId)
         let silent = facts.quorum.map(Self.silenceMs)?.filter { $1 > Self.silentMaxMs } ?? [:]
         unhealthy = Set(facts.brokers).subtracting(facts.running)
@@ -134,15 +138,24 @@ package struct StopCheck {
         for (name, topic) in facts.topics.sorted(by: {
             ($0.value.isInternal ? 1 : 0, $0.key) < ($1.value.isInternal ? 1 : 0, $1.key)
         }) {
-            for (index, partition) in topic.partitions.enumerated()
-            where partition.isr.contains(where: serving.contains) {
+            for (index, partition) in topic.partitions.enumerated() {
+                var states = [(replicas: partition.replicas, isr: partition.isr)]
+                if let target = targets[TopicPartition(topic: name, partition: Int32(index))] {
+                    states.append((target, target))
+                }
+                states.removeAll { !$0.isr.contains(where: serving.contains) }
+                if states.isEmpty { continue }
                 guard let configured = facts.minInSync[name] else {
                     hidden.insert(name)
                     break
                 }
-                let others = partition.replicas.filter { !ids.contains($0) }
-                let absent = others.filter { !partition.isr.contains($0) || unhealthy.contains($0) }
-                if others.count - absent.count >= min(configured, partition.replicas.count) { continue }
+                let shortfalls = states.compactMap { replicas, isr in
+                    let others = replicas.filter { !ids.contains($0) }
+                    let absent = others.filter { !isr.contains($0) || unhealthy.contains($0) }
+                    return others.count - absent.count < min(configured, replicas.count) ? absent : nil
+                }
+                if shortfalls.isEmpty { continue }
+                let absent = shortfalls.joined()
                 if absent.isEmpty {
                     unavoidable.append("\(name)-\(index)")
                 } else {

@@ -225,7 +225,13 @@ extension Controller {
             result.error = MetadataError(
                 .policyViolation, "The topic is protected from deletion. Remove its config \(protection.name) first.")
         }
-        if result.error == nil { draft.add(.topicDeleted(result.id)) }
+        guard result.error == nil else { return result }
+        // A new topic of that name must not get the old one's replication factor.
+        let name = draft.image.topic(result.id)?.name
+        if let index = draft.image.balancer.intents.firstIndex(where: { $0.isRunning && $0.task.fields.topic == name }) {
+            draft.add(draft.image.balancer.record { $0.intents.remove(at: index) })
+        }
+        draft.add(.topicDeleted(result.id))
         return result
     }
 

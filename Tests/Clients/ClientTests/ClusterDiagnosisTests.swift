@@ -81,6 +81,17 @@ struct ClusterDiagnosisTests {
         #expect(obstacles { $0.minInSync = [:] } == ["unchecked_topics"])
     }
 
+    @Test func `the target of a sole replica's move cannot stop`() {
+        var facts = healthy
+        facts.running = [1, 2, 3]
+        facts.topics["t"]?.partitions[0].replicas = [3, 2]
+        facts.topics["t"]?.partitions[0].isr = [2]
+        let codes = [[:], [TopicPartition(topic: "t", partition: 0): [Int32(3)]]].map {
+            StopCheck(facts, targets: $0, acceptsUnavoidable: false).obstacles(toStopping: [3]).map(\.code)
+        }
+        #expect(codes == [[], ["too_few_replicas"]])
+    }
+
     @Test func `saved records that may have been acknowledged are a problem of their broker`() {
         var tails = DescribeClusterResponse.UnresolvedTails()
         (tails.total, tails.paths) = (3, ["/data/t-0.5.9-truncated"])

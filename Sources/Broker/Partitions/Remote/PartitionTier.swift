@@ -58,13 +58,14 @@ package struct PartitionTier {
         let matches = matchesUploads
         partition.withReader { state, reader in
             if start <= state.tier.log?.start ?? 0 { state.tier.leaderStart = 0 }
+            let election = max(
+                state.membership.uncleanEpoch ?? .unknown, state.membership.unverifiedEpoch ?? .unknown)
             guard state.tier.hasRemoteRecords, start > state.tier.log?.start ?? 0,
                 reader?.endOffset ?? 0 >= start,
                 matches || state.tier.wasInSyncSinceReset
                     || state.highWatermark >= start
                         && (state.membership.isInSync
-                            || state.membership.uncleanEpoch == nil
-                                && state.membership.unverifiedEpoch == nil)
+                            || reader?.history.latestEpoch ?? .unknown >= election)
             else { return }
             state.tier.leaderStart = start
         }

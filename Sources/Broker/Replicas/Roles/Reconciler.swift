@@ -176,6 +176,16 @@ package final class Reconciler: LoopService {
         if state.leader != .none, !state.isr.contains(own), losses.takeCorrupt(partition.key) {
             recreate(partition, of: topic)
         }
+        // It waited for its volume as the only copy, which it no longer is.
+        if state.leader != .none, !state.isr.contains(own), partition.offlineReason != nil,
+            !state.hasSoleCopy(on: own), topic.beingMade[index] == nil,
+            let directory = loop.directories.choose(for: state.directory(on: own), isElsewhereToo: true),
+            losses.takeWithoutDirectory(partition.key)
+        {
+            let id = loop.directories[directory].disk.directoryID
+            assigned.append(DirectoryAssignment(partition: partition.key, directory: id))
+            provisioner.createLog(index, of: topic, in: directory)
+        }
         // An unclean election has given up the only replica's directory.
         if state.leader == own, state.directories == [ReplicaDirectory.unassigned], state.leaderEpoch > 0,
             partition.offlineReason != nil, topic.beingMade[index] == nil,
@@ -250,11 +260,15 @@ package final class Reconciler: LoopService {
     }
 
     private func removeReassigned(_ partition: Partition, of topic: RunningTopic, _ state: PartitionState) {
-        let isKept = partition.mayHaveAbandonedRecords(in: state)
+        let lacksBucket =
+            loop.remoteTier?.isStoreLost == true && partition.tier.log?.manifest?.isBackup == false
+        let isKept = lacksBucket || partition.mayHaveAbandonedRecords(in: state)
         if isKept {
             provisioner.logStray(
                 partition.id, topic.id, on: partition.disk,
-                "it was reassigned after an election whose winner may lack some of its records")
+                lacksBucket
+                    ? "it was reassigned while the bucket is lost, and may have the only copy of old records"
+                    : "it was reassigned after an election whose winner may lack some of its records")
         } else {
             loop.log(
                 .info, "A partition was reassigned to other brokers; deleting the local replica.",

@@ -92,10 +92,16 @@ final class FetchApplier {
         {
             return pauses.adjust(adjustment, replica, session)
         }
+        // The leader cannot check records that it has deleted. Its high watermark must not expose a diverged one.
+        let isUnchecked = position.startOffset < position.end && position.end <= part.logStartOffset
         if records.isEmpty {
             stalls.clear(.partition(partition.key))
             session.leaderStarts(partition.key, at: part.logStartOffset)
-            appender.follow(highWatermark: part.highWatermark, in: partition, epoch: replica.leaderEpoch)
+            if !isUnchecked {
+                appender.follow(highWatermark: part.highWatermark, in: partition, epoch: replica.leaderEpoch)
+            }
+        } else if isUnchecked {
+            return pauses.adjust(.moveStart(part.logStartOffset), replica, session)
         } else if !append(records, highWatermark: part.highWatermark, to: replica, session) {
             return
         }

@@ -144,7 +144,10 @@ final class Layout {
     private func mayMove(_ partition: ClusterModel.Partition, _ own: ArraySlice<Replica>) -> Bool {
         if partition.awaitsBucket { return false }
         return switch scope.task {
-        case .automatic, .rebalance: !partition.isMoving && !partition.isPinned && partition.hasLeader
+        case .rebalance: !partition.isMoving && !partition.isPinned && partition.hasLeader
+        case .automatic:
+            !partition.isPinned && partition.hasLeader
+                && (!partition.isMoving || own.contains { nodes[$0.originalNode].isLeaving })
         case .replicationFactor: !partition.isMoving && scope.task.concerns(partition)
         case .drain(let id):
             // A reassignment to a stopped broker would never end.

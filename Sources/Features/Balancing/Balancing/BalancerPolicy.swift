@@ -74,10 +74,11 @@ package struct BalancerPolicy: Sendable {
         return image.remote.reupload(of: key) != nil
     }
 
-    /// Whether the move waits for a replica that will not fill.
+    /// Whether the move waits for a replica that will not fill, or not with the oldest records.
     package func isHopeless(_ move: ReplicaMove, _ state: PartitionState) -> Bool {
         state.adding.contains { id in
             guard move.to.contains(id), !state.isr.contains(id) else { return false }
+            if isStoreLost, awaitsBucket(.init(move.partition, replicas: move.from)) { return true }
             guard let broker = image.brokers[id], let directory = state.directory(on: id) else { return true }
             return lost.contains(id) || broker.fullDirectories.contains(directory) || !broker.has(directory)
         }

@@ -42,6 +42,7 @@ package final class TieredLookUp {
         if let found, found.offset < start { throw .local(.stale) }
         if case .record(let offset) = target { start = max(start, offset) }
         guard let remote = try reader.remote(at: start, objects)?.limited(to: bound) else { return found }
+        if reader.awaitsReupload { throw .local(.stale) }
         switch target {
         case .time(let time) where reader.isLocal(from: time.milliseconds): return found
         case .time(let time): return try remote.record(atOrAfter: time.milliseconds, from: start) ?? found

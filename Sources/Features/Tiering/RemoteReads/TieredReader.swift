@@ -17,6 +17,12 @@ package struct TieredReader: Sendable {
 
     package var startOffset: Offset { partition.tier.state.logStart(local: local.startOffset) }
 
+    /// Only another replica has the records between the bucket's and the local ones, so a search would skip them.
+    var awaitsReupload: Bool {
+        let (localStart, tier) = (local.startOffset, partition.tier.state)
+        return tier.isReuploading && tier.log?.evictableEnd ?? 0 < localStart
+    }
+
     /// Nil if `offset` is local.
     package func remote(at offset: Offset, _ objects: RemoteObjects) throws(RemoteError) -> RemoteReader? {
         // In this order, since an upload is recorded before its local copy goes.

@@ -11,6 +11,8 @@ import Vocabulary
 package final class StoreMonitor {
     package typealias Completion = (ObjectError?) -> Void
 
+    private static let evictingIntervalMs: Int64 = 30_000
+
     private let loop: ControlEnvironment
     private let controller: ControllerClient
     private var random: SeededGenerator
@@ -34,13 +36,15 @@ package final class StoreMonitor {
     package var isVerified: Bool { marker != nil && verifiedMarker == marker }
 
     /// At the start, after a request or a restore point has failed, and rarely otherwise.
-    package func checkIfDue() {
+    /// - Parameter mayEvict: local records will be deleted because the store has them, so its loss must show soon.
+    package func checkIfDue(mayEvict: Bool) {
+        let intervalMs = min(loop.remoteSettings.leaseMs / 4, mayEvict ? Self.evictingIntervalMs : .max)
         let failures = loop.remote.storage.counters.failedRequests
         let problem = loop.image.remote.schedule.problem
         let isRecent =
             lastCheck.map {
                 $0.failedRequests == failures && (problem == nil || problem == $0.pointProblem)
-                    && loop.now.milliseconds(since: $0.time) < loop.remoteSettings.leaseMs / 4
+                    && loop.now.milliseconds(since: $0.time) < intervalMs
             } ?? false
         guard !isChecking, !isVerified || !isRecent else { return }
         (isChecking, lastCheck) = (true, (loop.now, failures, problem))

@@ -75,7 +75,12 @@ package final class UploadSkipper: RecordSkipper {
     private func skipsAllUploaded(_ partition: Partition) -> Bool {
         Canary.skipsRetainedRecords.isChosen
             || loop.topology.topic(id: partition.topicID)?.config.log.evictsUploadedRecords == true
-                && loop.configs[TieringProperties.skipsUploaded]
+                && loop.configs[TieringProperties.skipsUploaded] && storeLoss == nil
+    }
+
+    /// From the last look for the marker. A bucket without it may have lost its old records and still have a manifest.
+    private var storeLoss: ObjectError? {
+        loop.remote.storage.counters.storeError.flatMap { $0.mayMeanLostBucket ? $0 : nil }
     }
 
     /// - Parameter completion: receives nil if the bucket does not help.
@@ -121,9 +126,10 @@ package final class UploadSkipper: RecordSkipper {
             completion.take()?(nil)
         }
         read(partition, from: leaderStart, until: deadline) { result in
-            guard case .failure(.store(let error)) = result, error.mayMeanLostBucket,
-                let reader = partition.reader,
-                reader.endOffset < leaderStart,
+            // In an outage the follower goes on: new records have no copy in the bucket, and need every replica.
+            var error = self.storeLoss
+            if case .failure(.store(let cause)) = result, cause.mayMeanLostBucket { error = cause }
+            guard let error, let reader = partition.reader, reader.endOffset < leaderStart || isUnverified,
                 reader.endOffset > max(reader.startOffset, partition.tier.logStart)
             else { return finish(result) }
             loss = .store(error)

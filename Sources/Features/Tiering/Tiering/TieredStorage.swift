@@ -159,7 +159,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
 
     private func check() {
         nextCheck = loop.now.adding(milliseconds: loop.remoteSettings.taskIntervalMs)
-        store.checkIfDue()
+        store.checkIfDue(mayEvict: topics.all.values.contains { $0.config.log.evictsUploadedRecords })
         sources.check()
         uploader.forgetFormerPartitions()
         var (tiered, downloading): ([Partition], [Partition]) = ([], [])

@@ -34,7 +34,7 @@ extension TieringFeature {
                 add(
                     "wrong_object_store", message,
                     remedy:
-                        "Correct remote.storage.url or the mount, or copy the old bucket's objects there. If the bucket is permanently lost, run 'needletail cluster reset-bucket'."
+                        "Correct remote.storage.url or the mount, or copy the old bucket's objects there. If only the marker is gone, create it as an empty object. If the bucket is permanently lost, run 'needletail cluster reset-bucket'."
                 )
             } else {
                 add(

@@ -3,6 +3,7 @@ import BrokerRuntime
 import ClientRuntime
 import JSONValues
 import Messages
+import Metadata
 import Server
 import Vocabulary
 
@@ -31,8 +32,16 @@ struct StopEndpoint {
         }
         facts.topics =
             ClusterIndex.summarize(call.image, including: Set(ids.map { BrokerID($0) })).notableTopics
-        for topic in facts.topics.keys { facts.minInSync[topic] = call.minInSyncReplicas(of: topic) }
-        let check = StopCheck(facts, acceptsUnavoidable: call.parameters["acceptUnavoidable"]?.isTrue == true)
+        var targets: [TopicPartition: [Int32]] = [:]
+        for topic in facts.topics.keys.compactMap(call.image.topic(named:)) {
+            facts.minInSync[topic.name] = call.minInSyncReplicas(of: topic.name)
+            for (index, state) in call.image.partitions(of: topic).enumerated() where state.isMoving {
+                targets[TopicPartition(topic: topic.name, partition: Int32(index))] = state.targetReplicas
+                    .map(\.value)
+            }
+        }
+        let check = StopCheck(
+            facts, targets: targets, acceptsUnavoidable: call.parameters["acceptUnavoidable"]?.isTrue == true)
         if let id = check.unknownNode(among: ids) {
             throw APIError(404, "NOT_FOUND", "The cluster has no node \(id).")
         }

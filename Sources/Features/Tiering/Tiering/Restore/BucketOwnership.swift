@@ -200,6 +200,26 @@ package struct BucketOwnership {
             "The restored records of \(names.joined(separator: ", ")) are at \(url), but their index was in the lost bucket. A reset gives them up too, and after --original-is-gone deletes them there. First copy those objects, or use 'topic restore --from' if the original's restore point is still there. Then add --force."
     }
 
+    /// The marker is empty and the oldest object, so a copy tool or a lifecycle rule can drop it alone. Checks a sample.
+    private func checkManifestsAreLost(marker: String, then next: @escaping () -> Void) {
+        let remote = loop.image.remote
+        let keys = remote.uploadedPartitions.compactMap { key -> String? in
+            guard let manifest = remote[key]?.manifest, !manifest.isBackup,
+                remote.source(manifest.name.history)?.url == nil
+            else { return nil }
+            return BucketLayout.key(manifest.name, .manifest, of: key)
+        }
+        inSequence(
+            keys.prefix(20),
+            { key, proceed in
+                steps.onDataLoss { _ in proceed() }.send(.get(key, nil)) { _ in
+                    let reason =
+                        "The bucket lacks the cluster's marker, but still has \(key). To keep its records, create \(marker) as an empty object. To give them up, add --force."
+                    completion(MetadataError(.policyViolation, reason))
+                }
+            }, then: next)
+    }
+
     /// Gives up what was uploaded to a store that is lost. The leaders then upload their local logs.
     package func resetStore(force: Bool) {
         if loop.remoteSettings.isEnabled, loop.image.remote.schedule.marker == nil,
@@ -216,9 +236,12 @@ package struct BucketOwnership {
         else {
             return completion(MetadataError(.invalidRequest, "The cluster uses no object store."))
         }
-        steps.onDataLoss { _ in reset(marker, force: force) }.send(
-            .get(BucketLayout(history.id).marker(marker), nil)
-        ) { _ in
+        let key = BucketLayout(history.id).marker(marker)
+        steps.onDataLoss { _ in
+            force
+                ? reset(marker, force: true)
+                : checkManifestsAreLost(marker: key) { reset(marker, force: false) }
+        }.send(.get(key, nil)) { _ in
             completion(
                 MetadataError(
                     .policyViolation,
