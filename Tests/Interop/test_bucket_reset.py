@@ -6,6 +6,7 @@ import pytest
 
 from broker import eventually
 from cluster import SHORT_WAITS, logged
+from share_wire import call
 from share_workers import now_ms
 from test_backfill import HOUR, write_at
 from test_backup_guards import BACKED_UP, COPY_RATE, LARGE, elect, recover
@@ -54,6 +55,8 @@ def test_neither_a_move_nor_a_failover_deletes_the_only_copy(start, tmp_path):
     lift_limit(cluster)
     cluster.write("t", {0: [b"after"]})
     assert offset(cluster, "t", EARLIEST_LOCAL) == len(OLD)
+    off = ["--config=remote.storage.enable=false", "--config=remote.log.delete.on.disable=true"]
+    assert "only copy" in cluster.tool("topic", "alter", "t", *off, code=1)
     cluster.servers[0].start(40)
     wait_status(cluster, "only copy", shown=False)
     elect(cluster, 2, 1)
@@ -96,6 +99,9 @@ def test_a_gap_after_a_partial_upload_is_reported_until_it_is_trimmed(start, tmp
     cluster.servers[0].stop()
     lift_limit(cluster)
     cluster.write("t", {0: [b"after"]})
+    wanted = [{"name": "t", "partitions": [{"partitionIndex": 0, "timestamp": 1}]}]
+    response = call(cluster.servers[1], "ListOffsets", 11, replicaId=-1, topics=wanted)
+    assert response["topics"][0]["partitions"][0]["errorCode"], "a search by time must not skip the gap"
     cluster.tool("cluster", "unregister", "1")
     wait_status(cluster, "topic trim t --partition 0 --before 500")
     cluster.tool("topic", "trim", "t", "--partition", "0", "--before", "500", "--yes")

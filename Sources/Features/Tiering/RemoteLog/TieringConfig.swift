@@ -76,6 +76,15 @@ package enum TieringConfig: ConfigRules {
                 "Turning \(enable) off deletes the remote data, and needs \(deleteOnDisable)=true. To download it first, run 'needletail topic disable-tiering'. To keep it and stop uploading, set remote.log.copy.disable=true."
             )
         }
+        for key in reuploading {
+            guard let leader = configs.image.partitions[key]?.leader,
+                let holder = configs.image.reuploadHolder(of: key, missingFrom: [leader])
+            else { continue }
+            throw MetadataError(
+                .invalidConfig,
+                "The bucket was reset, and broker \(holder) may have the only copy of the oldest records of partition \(key.partition). Wait until it leads, or trim them."
+            )
+        }
         return uploaded.map { .remote(.log($0, configs.image.remote[$0]?.withoutManifest)) }
             + reuploading.map { .remote(.reupload($0, nil)) }
     }

@@ -27,6 +27,8 @@ package final class LogUploader {
         var compared: (cuts: Int, start: Offset) = (-1, 0)
         /// A compaction has interrupted the last upload, and must not interrupt the next.
         var wasOvertaken: Bool = false
+        /// Since the last upload, an attempt has found an earlier object missing or corrupt.
+        var hasLostObjects: Bool = false
         var failures: (count: Int, reason: String) = (0, "")
         /// The manifest of the last upload, unless another was tried since: see `Manifest.directlyFollows`.
         var lastManifest: ObjectName?
@@ -306,10 +308,11 @@ package final class LogUploader {
         if case .local(.stale)? = error { entry.wasOvertaken = true } else { entry.wasOvertaken = false }
         entry.partition.tier.holdCompaction(entry.wasOvertaken || entry.cut != nil)
         guard let error else {
-            (entry.failures.count, entry.isBusy) = (0, false)
+            (entry.failures.count, entry.isBusy, entry.hasLostObjects) = (0, false, false)
             return advance(entry)
         }
         entry.failures = (entry.failures.count + 1, "\(error)")
+        if error.isDataLoss { entry.hasLostObjects = true }
         if case .local(.corrupted(_, let offset, _, _)) = error {
             loop.post(.control(ReplicaFault.suspected(entry.partition, from: offset)))
         }
@@ -321,6 +324,11 @@ package final class LogUploader {
         }
         advance(entry)
         retry(entry, afterMs: loop.remoteSettings.backoffMs(afterFailures: entry.failures.count))
+    }
+
+    /// A bucket that is an older copy of itself has the marker, but not all that the metadata lists.
+    package func hasLostObjects(of partition: Partition) -> Bool {
+        entries[partition.key]?.hasLostObjects == true
     }
 
     private func retry(_ entry: Entry, afterMs: Int64) {

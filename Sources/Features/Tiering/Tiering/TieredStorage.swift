@@ -60,7 +60,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
             if holdsEviction == store.isVerified {
                 holdsEviction.toggle()
                 for partition in loop.schedule.partitions(where: { _ in true }) {
-                    partition.tier.holdEviction(holdsEviction)
+                    partition.tier.holdEviction(holdsEviction || uploader.hasLostObjects(of: partition))
                 }
             }
             if loop.now >= nextCheck { check() }
@@ -167,7 +167,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
         for topic in topics.all.values.filter({ $0.config.log.tiering != nil }).sorted(by: { $0.id < $1.id })
         {
             for case let partition? in topic.partitions {
-                partition.tier.holdEviction(holdsEviction)
+                partition.tier.holdEviction(holdsEviction || uploader.hasLostObjects(of: partition))
                 if partition.tier.needsTrim { loop.schedule.requestRetention(in: partition) }
                 tiered.append(partition)
                 uploader.advanceReupload(of: partition)

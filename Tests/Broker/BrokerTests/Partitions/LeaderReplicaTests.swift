@@ -30,6 +30,14 @@ struct LeaderReplicaTests {
         #expect(leader.step(.synced(upTo: 15)) == [.advanceHighWatermark(to: 15)])
     }
 
+    @Test func `below the minimum ISR, a new replica joins only with the uncommitted records`() {
+        var leader = leader(isr: [], inSyncMin: 2)
+        leader.fillingCount = 1
+        #expect(leader.step(.appended(endOffset: 500)) == [])
+        #expect(leader.step(report(10, by: 3)) == [])
+        #expect(leader.step(report(500, by: 3)) == [proposal(3)])
+    }
+
     @Test func `with write caching a record is committed when it is appended`() {
         var leader = LeaderReplica(endOffset: 10, durableOffset: 0, highWatermark: 0, writeCaching: true)
         #expect(leader.step(.appended(endOffset: 15)) == [.advanceHighWatermark(to: 15)])

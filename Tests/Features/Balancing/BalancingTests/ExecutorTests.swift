@@ -176,6 +176,25 @@ final class ExecutorTests {
         #expect(image.partition(TopicPartition(topic: "t", partition: 1))?.targetReplicas == [1, 3, 4])
     }
 
+    @Test func `a repair redirects another tool's reassignment only if it waits for a lost broker`() throws {
+        try run(
+            .reassignPartitions(
+                [Reassignment(topic: "t", partition: 0, replicas: [1, 3])], allowsFactorChange: true))
+        var scope = PlanScope(.automatic)
+        scope.lastGoal = .replicaCount
+        #expect(BalancePlan(model, scope).moves.isEmpty)
+        scope.leaving = [3]
+        #expect(BalancePlan(model, scope).moves.map { $0.redirects && !$0.to.contains(3) } == [true])
+    }
+
+    @Test func `a new replication factor ends with its topic`() throws {
+        try run(
+            .balancer(
+                .submit(BalanceIntent(.replicationFactor(topic: "t", 1), bytesPerSecond: nil, parallel: 1))))
+        try run(.deleteTopics([.name("t")]))
+        #expect(state.intents.isEmpty)
+    }
+
     @Test func `a move to a lost broker is undone`() throws {
         try drain(parallel: 1)
         try undoHopelessMoves(awayMs: [3: .max])
