@@ -13,10 +13,17 @@ package import Vocabulary
 package final class DataLoop {
     let loop: LoopEnvironment
     let services: DataServices
+    private let turn: LoopTurn
+    private let reader: RequestReader
+    private let writer: PartitionWriter
+    private let streams: LeaderStreams
+    private let peers: PeerConnections
 
     package init(id: LoopID, features: Features, now: Moment, seed: UInt64) {
         loop = LoopEnvironment(id: id, broker: features.broker, now: now, seed: seed)
         services = DataServices(loop: loop, features: features, seed: seed &+ 1)
+        (turn, reader, writer) = (loop.turn, services.reader, services.writer)
+        (streams, peers) = (services.streams, services.peers)
         services.fetcher.leadersChanged(loop.broker.earlyCopies.take(for: id))
     }
 
@@ -38,18 +45,18 @@ package final class DataLoop {
     package func dialed(_ token: UInt64, peer: String, now: Moment) -> BrokerConnection? {
         loop.begin(at: now)
         defer { finishCall() }
-        return services.peers.dialed(token, address: peer)
+        return peers.dialed(token, address: peer)
     }
 
     package func dialFailed(_ token: UInt64, _ failure: DialFailure, now: Moment) {
         loop.begin(at: now)
-        services.peers.dialFailed(token, reason: failure.reason)
+        peers.dialFailed(token, reason: failure.reason)
         finishCall()
     }
 
     /// The host asks before it buffers any of the frame.
     package func isAcceptable(frameLength: Int, on connection: BrokerConnection) -> Bool {
-        if connection.client.isOutbound { return services.peers.frameLengths.contains(frameLength) }
+        if connection.client.isOutbound { return peers.frameLengths.contains(frameLength) }
         if let max = services.connections.authenticator.frameBytesMax(on: connection) {
             return (0...max).contains(frameLength)
         }
@@ -65,17 +72,17 @@ package final class DataLoop {
         loop.begin(at: now)
         defer { finishCall() }
         if let receiver = connection.receiver {
-            let lengths = connection.client.isOutbound ? services.peers.frameLengths : 8...1024
+            let lengths = connection.client.isOutbound ? peers.frameLengths : 8...1024
             return LoopGuard.run {
-                connection.readFrames(UnsafeRawBufferPointer(bytes), lengths: lengths, in: loop.turn) {
+                connection.readFrames(UnsafeRawBufferPointer(bytes), lengths: lengths, in: turn) {
                     receiver.receive($0)
                 }
             }
         }
         if connection.client.isOutbound {
-            return LoopGuard.run { services.peers.read(UnsafeRawBufferPointer(bytes), from: connection) }
+            return LoopGuard.run { peers.read(UnsafeRawBufferPointer(bytes), from: connection) }
         }
-        return LoopGuard.run { services.reader.read(bytes, from: connection) }
+        return LoopGuard.run { reader.read(bytes, from: connection) }
     }
 
     /// The connection's waiting requests are dropped. Its appended records stay.
@@ -86,14 +93,14 @@ package final class DataLoop {
         connection.receiver = nil
         receiver?.connectionClosed()
         if !connection.client.isOutbound { services.connections.closed(connection) }
-        services.peers.closed(connection)
+        peers.closed(connection)
         finishCall()
     }
 
     /// Removes a connection that moves to its `targetLoop`. Pass the result to that loop's `adopt`.
     package func release(_ connection: BrokerConnection) -> RequestOrigin {
         connection.isClosed = true
-        services.peers.closed(connection)
+        peers.closed(connection)
         defer { finishCall() }
         return services.connections.release(connection)
     }
@@ -126,52 +133,52 @@ package final class DataLoop {
         let (clients, replicas) = (
             services.connections.move(all: all, to: target), services.fetcher.move(all: all, to: target)
         )
-        if all || !clients && !replicas { services.streams.close(all: all) }
+        if all || !clients && !replicas { streams.close(all: all) }
     }
 
     /// Runs what is due.
     /// - Returns: when to call again at the latest, or nil if nothing waits for a time.
     package func advance(to now: Moment) -> Instant? {
         loop.begin(at: now)
-        services.reader.beginTurn()
+        reader.beginTurn()
         if loop.nextWake <= now.instant {
             LoopGuard.run { loop.runDue() }
             finishCall()
         }
         sendRounds()
-        let wake = min(min(loop.nextWake, services.streams.nextRound), loop.endTurn() ?? .distantFuture)
+        let wake = min(min(loop.nextWake, streams.nextRound), loop.endTurn() ?? .distantFuture)
         return wake == .distantFuture ? nil : wake
     }
 
-    package var hasDirty: Bool { loop.turn.hasDirty }
+    package var hasDirty: Bool { turn.hasDirty }
 
     /// The connections that have bytes to send, must be closed, or may be read again.
-    package func takeDirty() -> [BrokerConnection] { loop.turn.takeDirty() }
+    package func takeDirty() -> [BrokerConnection] { turn.takeDirty() }
 
     package var hasOutbound: Bool {
-        loop.turn.hasEffects || services.writer.hasWritesToStart || services.streams.nextRound <= loop.now
+        turn.hasEffects || writer.hasWritesToStart || streams.nextRound <= loop.now
     }
 
     /// Ends a round: one journal write for each disk, and one send for each follower. Connections may be dirty afterwards.
     package func takeOutbound() -> [LoopEffect] {
         sendRounds()
-        if services.writer.hasWritesToStart { services.writer.startWrites() }
-        return loop.turn.takeEffects()
+        if writer.hasWritesToStart { writer.startWrites() }
+        return turn.takeEffects()
     }
 
     @inline(__always)
     private func sendRounds() {
-        if services.streams.nextRound <= loop.now { LoopGuard.run { services.streams.sendRounds() } }
+        if streams.nextRound <= loop.now { LoopGuard.run { streams.sendRounds() } }
     }
 
     /// Runs what the call has deferred. Each step can cause the others.
     private func finishCall() {
         LoopGuard.run {
             while true {
-                if services.writer.hasLocalWakeUps {
-                    services.writer.runLocalWakeUps()
-                } else if services.peers.needsFlush {
-                    services.peers.flush()
+                if writer.hasLocalWakeUps {
+                    writer.runLocalWakeUps()
+                } else if peers.needsFlush {
+                    peers.flush()
                 } else if services.fetcher.hasRequests {
                     services.fetcher.sendRequests()
                 } else {
@@ -179,6 +186,6 @@ package final class DataLoop {
                 }
             }
         }
-        if services.writer.hasWakeUps { services.writer.postWakeUps() }
+        if writer.hasWakeUps { writer.postWakeUps() }
     }
 }

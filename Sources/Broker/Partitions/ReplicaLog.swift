@@ -221,7 +221,8 @@ struct ReplicaLog {
     }
 
     private mutating func journal(_ log: Log, of partition: Partition, waiter: LoopID) -> UInt64? {
-        guard let journal = partition.disk.journal else { return nil }
+        let disk = partition.disk
+        guard let journal = disk.journal else { return nil }
         let (bytes, isContinuous) = partition.withState {
             ($0.durable.journaledBytes, $0.durable.isContinuous)
         }

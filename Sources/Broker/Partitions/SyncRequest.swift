@@ -81,36 +81,36 @@ package enum SyncOwner: Sendable {
 }
 
 extension SyncOwner {
-    /// The log directory that was as quick as that. Where there is a journal, that tells: files are synced in bulk.
-    @inline(__always)
-    private var measured: BrokerDisk? {
-        switch self {
-        case .journal(let disk, _): disk
-        case .partition(let partition, _): partition.disk.journal?.isAbandoned ?? true ? partition.disk : nil
-        case .journalGrowth, .metadataLog, .snapshot: nil
-        }
-    }
-
-    @inline(__always)
-    private var activity: FsyncActivity? {
-        switch self {
-        case .journal(let disk, _): disk.fsyncs
-        case .partition(let partition, let sync): sync.delaysCommits ? partition.disk.fsyncs : nil
-        case .journalGrowth, .metadataLog, .snapshot: nil
-        }
-    }
-
     package func begins() {
-        measured?.syncBegins()
-        activity?.began()
+        switch self {
+        case .journal(let disk, _):
+            disk.syncBegins()
+            disk.fsyncs.began()
+        case .partition(let partition, let sync):
+            if partition.disk.isMeasuredByFileSyncs { partition.disk.syncBegins() }
+            if sync.delaysCommits { partition.disk.fsyncs.began() }
+        case .journalGrowth, .metadataLog, .snapshot: break
+        }
     }
 
     /// - Parameter inPool: whether the sync pool did the work, and not io_uring.
     package func took(_ nanoseconds: Int64, inPool: Bool = false) {
-        measured?.synced(within: nanoseconds)
-        activity?.ended(afterMs: nanoseconds / 1_000_000)
-        if case .journal(let disk, _) = self { disk.journalSyncs.record(nanoseconds: nanoseconds, inPool: inPool) }
+        switch self {
+        case .journal(let disk, _):
+            disk.synced(within: nanoseconds)
+            disk.fsyncs.ended(afterMs: nanoseconds / 1_000_000)
+            disk.journalSyncs.record(nanoseconds: nanoseconds, inPool: inPool)
+        case .partition(let partition, let sync):
+            if partition.disk.isMeasuredByFileSyncs { partition.disk.synced(within: nanoseconds) }
+            if sync.delaysCommits { partition.disk.fsyncs.ended(afterMs: nanoseconds / 1_000_000) }
+        case .journalGrowth, .metadataLog, .snapshot: break
+        }
     }
+}
+
+extension BrokerDisk {
+    /// With a journal, files are fsynced in bulk, which says little about the disk's latency.
+    fileprivate var isMeasuredByFileSyncs: Bool { journal?.isAbandoned ?? true }
 }
 
 package struct SyncOutcome: Sendable {

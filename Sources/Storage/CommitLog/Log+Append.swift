@@ -51,7 +51,7 @@ extension Log {
         // An unclean election has made an unfinished copy the leader.
         if compaction.removals.mark.offset > endOffset { try abandonCopy(now: now) }
         do {
-            try appendAtomically(target, now) { writer throws(DiskError) in
+            try appendAtomically(target, now) { writer, active throws(DiskError) in
                 for index in items.indices {
                     if let outcome = sequencer.check(&items[index], for: topicPartition, config, now: now) {
                         items[index].outcome = outcome
@@ -60,7 +60,7 @@ extension Log {
                     sequencer.assignOffsets(to: &items[index], in: leaderEpoch)
                     try stage(
                         items[index].header, UnsafeRawBufferPointer(items[index].bytes), items[index].marker,
-                        writer, now)
+                        writer, &active, now)
                 }
             }
         } catch {
@@ -81,14 +81,14 @@ extension Log {
         let first = next.map { Offset($0.baseOffset) } ?? endOffset
         var (position, maxTimestamp) = (0, Int64(-1))
         do {
-            try appendAtomically(target, now) { writer throws(DiskError) in
+            try appendAtomically(target, now) { writer, active throws(DiskError) in
                 while let header = next {
                     let batch = UnsafeRawBufferPointer(
                         rebasing: bytes[position..<position + header.sizeInBytes])
                     sequencer.noteGap(before: header)
                     try stage(
                         header, batch, header.isControl ? TransactionMarker(batch.bytes, header) : nil,
-                        writer, now)
+                        writer, &active, now)
                     (position, maxTimestamp) = (
                         position + batch.count, max(maxTimestamp, header.maxTimestamp)
                     )
@@ -140,46 +140,53 @@ extension Log {
 
     /// Readers see all the batches that `body` stages, or after an error none.
     private func appendAtomically(
-        _ target: AppendTarget, _ now: Timestamp, _ body: (SegmentWriter) throws(DiskError) -> Void
+        _ target: AppendTarget, _ now: Timestamp,
+        _ body: (SegmentWriter, inout Segment) throws(DiskError) -> Void
     )
         throws(DiskError)
     {
-        try prepareActive()
+        // Each read of `self.active` costs a retain and a release.
+        var active = self.active
+        if store.hasTrailingBytes || !active.areTimesKnown { try prepareActive() }
         let writer = openWriter()
         writer.begin()
         let saved = (
-            sequencer: sequencer.beginAppend(), store: store.savepoint, snapshots: snapshots.offsets.count
+            sequencer: sequencer.beginAppend(), store: store.savepoint(of: active),
+            snapshots: snapshots.offsets.count
         )
         do {
-            try body(writer)
-            let budget = makeRoom(for: writer.stagedBytes, in: target)
-            try writer.write(to: store, budget: budget, indexInterval: config.indexIntervalBytes, now: now)
+            try body(writer, &active)
+            let budget = makeRoom(for: writer.stagedBytes, in: target, of: active)
+            try writer.write(
+                to: active, in: store, budget: budget, indexInterval: config.indexIntervalBytes, now: now)
         } catch {
             writer.begin()
             snapshots.rollBack(toCount: saved.snapshots, in: store)
             store.rollBack(to: saved.store)
             sequencer.rollBack(to: saved.sequencer)
             // An empty segment may have been replaced by a later one.
-            sequencer.skip(to: active.baseOffset)
+            sequencer.skip(to: self.active.baseOffset)
             publish()
             throw error
         }
-        if writer.writtenBytes > 0 { publishGrowth(writer.boundaries) }
+        if writer.writtenBytes > 0 { publishGrowth(of: active, writer.boundaries) }
         if config.fillsAhead { active.fillWithZeros(config, disk) }
     }
 
     /// - Returns: nil if the bytes must go to the file.
-    private func makeRoom(for byteCount: Int, in target: AppendTarget) -> TailBudget? {
-        var budget: TailBudget?
+    private func makeRoom(for byteCount: Int, in target: AppendTarget, of active: Segment) -> TailBudget? {
+        let needsBlocks = byteCount > 0 && active.size + Int64(byteCount) > active.reservedUpTo
         switch target {
         case .tail(let budget): return budget
-        case .tailIfPossible(let wanted): budget = wanted
-        case .file: break
+        case .tailIfPossible(let budget):
+            if needsBlocks {
+                active.preallocate(for: byteCount, config, tail: budget, checkpoints?.space, disk)
+            }
+            return active.tailHasRoom(for: byteCount, budget) ? budget : nil
+        case .file:
+            if needsBlocks { active.preallocate(for: byteCount, config, tail: nil, checkpoints?.space, disk) }
+            return nil
         }
-        if byteCount > 0, active.size + Int64(byteCount) > active.reservedUpTo {
-            active.preallocate(for: byteCount, config, tail: budget, checkpoints?.space, disk)
-        }
-        return budget.flatMap { active.tailHasRoom(for: byteCount, $0) ? $0 : nil }
     }
 
     package var hasPreallocation: Bool { active.grant != nil }
@@ -188,14 +195,16 @@ extension Log {
 
     private func stage(
         _ header: BatchHeader, _ bytes: UnsafeRawBufferPointer, _ marker: TransactionMarker?,
-        _ writer: SegmentWriter, _ now: Timestamp
+        _ writer: SegmentWriter, _ active: inout Segment, _ now: Timestamp
     ) throws(DiskError) {
         if active.mustRoll(before: header, stagedBytes: writer.stagedBytes, config, now: now) {
-            try writer.write(to: store, budget: nil, indexInterval: config.indexIntervalBytes, now: now)
+            try writer.write(
+                to: active, in: store, budget: nil, indexInterval: config.indexIntervalBytes, now: now)
             // After a gap that is too large for an index, the new segment starts at the batch.
             let leavesGap = !active.canHold(header.lastOffset) && endOffset.value < header.baseOffset
             if leavesGap { sequencer.skip(to: Offset(header.baseOffset)) }
             try roll(leavingGap: leavesGap, now: now)
+            active = self.active
         }
         writer.stage(header, bytes, logEnd: endOffset)
         if let aborted = sequencer.append(header, marker, now: now) { active.aborted.append(aborted) }
@@ -225,7 +234,7 @@ extension Log {
         } catch {
             throw .disk(error)
         }
-        publishGrowth()
+        publishGrowth(of: active)
     }
 
     /// Rolls if the active segment has been open for `segment.ms` by the broker's clock.

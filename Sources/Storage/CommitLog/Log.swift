@@ -119,7 +119,7 @@ package final class Log: @unchecked Sendable {
     }
 
     /// For appends and rolls. The cost does not depend on the number of older segments.
-    func publishGrowth(_ appended: [Boundaries.Recent] = []) {
+    func publishGrowth(of active: Segment, _ appended: [Boundaries.Recent] = []) {
         publishTransactions()
         if reader.grew(active, endOffset: endOffset, by: appended, epochs: sequencer.epochs) { return }
         let newest = segments.indices.dropFirst(reader.segmentCount - 1).map(segments.view)

@@ -146,11 +146,11 @@ extension LogReader {
     /// The active segment has grown by these batches.
     /// - Returns: false when another one is the active one by now: then all is to be shown.
     @inline(__always)
-    func grew(_ active: Segment, endOffset: Offset, by batches: [Boundaries.Recent], epochs: LeaderEpochs) -> Bool {
+    func grew(_ active: Segment, endOffset: Offset, by batches: [Boundaries.Recent], epochs: @autoclosure () -> LeaderEpochs) -> Bool {
         view.withLock { view in
             guard view.segments[view.segments.count - 1].grow(to: active, endOffset: endOffset) else { return false }
             view.places.append(batches)
-            view.epochs = epochs
+            if view.epochs != epochs() { view.epochs = epochs() }
             return true
         }
     }

@@ -139,11 +139,11 @@ struct Recovery {
         for range in inventory.compacted { try finishCompaction(of: range, &bases) }
         bases.sort()
         try removeDeleted(&bases)
-        for base in bases { try log.store.openSegment(at: base, hasAborted: inventory.abortedIndexes.contains(base), now: now) }
-        if let last = segments.last, last.size == 0, inventory.swapped.isEmpty,
-            ![inventory.indexes, inventory.timeIndexes, inventory.abortedIndexes].contains(where: { $0.contains(last.baseOffset) })
-        {
-            last.startWithoutIndexes()
+        for base in bases {
+            let lacksIndexes =
+                base == bases.last && inventory.swapped.isEmpty
+                && ![inventory.indexes, inventory.timeIndexes, inventory.abortedIndexes].contains { $0.contains(base) }
+            try log.store.openSegment(at: base, hasAborted: inventory.abortedIndexes.contains(base), lacksIndexes: lacksIndexes, now: now)
         }
         if bases.isEmpty {
             try log.store.createSegment(at: log.startOffset, now: now)

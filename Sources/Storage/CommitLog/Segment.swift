@@ -10,7 +10,7 @@ final class Segment {
     /// Including the tail.
     var size: Int64
     private(set) var tail: SegmentTail?
-    private(set) var indexes: SegmentIndexes
+    let indexes: SegmentIndexes
     var index: OffsetIndex { indexes.offsets }
     var times: TimeIndex { indexes.times }
     /// Has a file only where there are any.
@@ -41,13 +41,14 @@ final class Segment {
 
     private init(
         baseOffset: Offset, directory: String, log: FileID, size: Int64, isNew: Bool, hasAborted: Bool = false, suffix: String = "",
-        now: Timestamp
+        lacksIndexes: Bool = false, now: Timestamp
     ) {
         self.baseOffset = baseOffset
         self.log = log
         self.size = size
         invariant(suffix.isEmpty || suffix == LogPaths.cleaned, "unknown segment suffix \(suffix)")
-        indexes = SegmentIndexes(directory: directory, baseOffset: baseOffset, isCleaned: !suffix.isEmpty, isNew: isNew, hasAborted: hasAborted)
+        indexes = SegmentIndexes(
+            directory: directory, baseOffset: baseOffset, isCleaned: !suffix.isEmpty, isNew: isNew || lacksIndexes && size == 0, hasAborted: hasAborted)
         maxTimestampOffset = baseOffset
         areTimesKnown = isNew
         createdAt = now
@@ -66,13 +67,14 @@ final class Segment {
     }
 
     /// - Parameter hasAborted: there is an index of aborted transactions.
+    /// - Parameter lacksIndexes: there are no index files, which an empty segment does not need.
     static func open(
-        _ disk: any Disk, _ directory: String, _ baseOffset: Offset, hasAborted: Bool, now: Timestamp
+        _ disk: any Disk, _ directory: String, _ baseOffset: Offset, hasAborted: Bool, lacksIndexes: Bool = false, now: Timestamp
     ) throws(DiskError) -> Segment {
         let file = try disk.open(LogPaths.file(directory, baseOffset, ".log"), .existing)
         let segment = Segment(
             baseOffset: baseOffset, directory: directory, log: file, size: try disk.size(file), isNew: false, hasAborted: hasAborted,
-            now: now)
+            lacksIndexes: lacksIndexes, now: now)
         // How many there are is asked for without a look at the disk.
         if hasAborted, try !segment.aborted.open(disk) { segment.aborted.reportDamage() }
         return segment
@@ -83,9 +85,9 @@ final class Segment {
 
     var file: SegmentFile { SegmentFile(log, tail: tail) }
 
-    func makeTail(_ disk: any Disk, _ budget: TailBudget) -> SegmentTail {
+    func makeTail(in store: SegmentStore, _ budget: TailBudget) -> SegmentTail {
         if let tail { return tail }
-        let new = SegmentTail(disk: disk, file: log, budget: budget)
+        let new = SegmentTail(disk: store.disk, file: log, budget: budget)
         tail = new
         return new
     }
@@ -94,11 +96,6 @@ final class Segment {
     func releaseMemory() {
         if tail?.unwrittenFrom == nil { tail = nil }
         indexes.releaseFlushedEntries()
-    }
-
-    /// For an empty segment without index files, which readers do not know yet.
-    func startWithoutIndexes() {
-        indexes = SegmentIndexes(directory: directory, baseOffset: baseOffset, isNew: true)
     }
 
     /// Calls `body` with each header and its position, up to the first invalid one.

@@ -46,8 +46,12 @@ final class SegmentStore {
         syncs.directoryChanged()
     }
 
-    func openSegment(at offset: Offset, hasAborted: Bool, now: Timestamp) throws(DiskError) {
-        segments.append(try Segment.open(disk, directory, offset, hasAborted: hasAborted, now: now))
+    func openSegment(at offset: Offset, hasAborted: Bool, lacksIndexes: Bool = false, now: Timestamp)
+        throws(DiskError)
+    {
+        segments.append(
+            try Segment.open(
+                disk, directory, offset, hasAborted: hasAborted, lacksIndexes: lacksIndexes, now: now))
     }
 
     /// Moves the sealed and durable segments of another directory in front of the first.
@@ -88,7 +92,7 @@ final class SegmentStore {
 
     // MARK: - Appending
 
-    var savepoint: Savepoint {
+    func savepoint(of active: Segment) -> Savepoint {
         Savepoint(
             segmentCount: segments.count, active: active.mark, sizeBytes: sizeBytes,
             dirtyFileCount: syncs.fileCount)

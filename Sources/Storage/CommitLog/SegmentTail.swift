@@ -84,7 +84,7 @@ package final class SegmentTail: Sendable {
     package var unwrittenFrom: Int64? { state.withLock { $0.unwritten.first } }
 
     /// Copies the pieces, which have `byteCount` bytes in all.
-    func append(_ pieces: ArraySlice<UnsafeRawBufferPointer>, byteCount: Int, at position: Int64) {
+    func append(_ pieces: [UnsafeRawBufferPointer], _ range: Range<Int>, byteCount: Int, at position: Int64) {
         nonisolated(unsafe) let pieces = pieces
         state.withLock { state in
             if state.unwritten.isEmpty { state.unwritten = position..<position }
@@ -92,7 +92,8 @@ package final class SegmentTail: Sendable {
                 position == state.unwritten.upperBound, "an append at \(position) does not continue the tail")
             state.allocate(upTo: position + Int64(byteCount), budget)
             var end = position
-            for piece in pieces {
+            for index in range {
+                let piece = pieces[index]
                 var copied = 0
                 state.forEachPiece(of: end..<end + Int64(piece.count)) { target in
                     target.copyMemory(

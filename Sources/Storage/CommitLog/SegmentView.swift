@@ -22,7 +22,7 @@ struct SegmentView: Sendable {
     /// - Returns: false if this is the view of another segment.
     mutating func grow(to segment: Segment, endOffset: Offset) -> Bool {
         guard log == segment.log else { return false }
-        if file.tail !== segment.tail { file = segment.file }
+        if file.tail.map({ ObjectIdentifier($0) }) != segment.tail.map({ ObjectIdentifier($0) }) { file = segment.file }
         (size, self.endOffset, maxTimestamp) = (segment.size, endOffset, segment.maxTimestamp)
         return true
     }

@@ -49,16 +49,17 @@ final class SegmentWriter {
 
     /// Appends the staged batches to the active segment.
     /// - Parameter budget: keeps them in the tail, which must have room. Without one, the file gets them and everything before them.
-    func write(to store: SegmentStore, budget: TailBudget?, indexInterval: Int, now: Timestamp)
+    func write(
+        to segment: Segment, in store: SegmentStore, budget: TailBudget?, indexInterval: Int, now: Timestamp
+    )
         throws(DiskError)
     {
-        let segment = store.active
         if budget == nil { try segment.tail?.flush() }
         guard let end = staged.last?.nextOffset else { return }
         let range = (written.last?.pieces.upperBound ?? 0)..<pieces.count
         if let budget {
-            segment.makeTail(store.disk, budget).append(
-                pieces[range], byteCount: stagedBytes, at: segment.size)
+            segment.makeTail(in: store, budget).append(
+                pieces, range, byteCount: stagedBytes, at: segment.size)
         } else {
             try store.disk.write(
                 written.isEmpty ? pieces : Array(pieces[range]), to: segment.log, at: segment.size)

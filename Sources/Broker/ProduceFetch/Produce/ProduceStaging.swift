@@ -116,7 +116,7 @@ struct ProduceStaging {
             if let index = groups.firstIndex(where: { $0.partition === partition }) { return index }
         } else {
             if groupOf.isEmpty {
-                for (index, group) in groups.enumerated() { groupOf[ObjectKey(group.partition)] = index }
+                for index in groups.indices { groupOf[ObjectKey(groups[index].partition)] = index }
             }
             if let index = groupOf[ObjectKey(partition)] { return index }
         }

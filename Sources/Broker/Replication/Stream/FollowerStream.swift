@@ -28,6 +28,8 @@ final class FollowerStream: FrameReceiver {
     private let loop: LoopEnvironment
     private let appender: FollowerAppender
     private let connection: BrokerConnection
+    private let output: OutputQueue
+    private let turn: LoopTurn
     private unowned let applier: FetchApplier
     private var members: [Member?] = []
     private var byPartition: [ObjectKey: Member] = [:]
@@ -43,6 +45,7 @@ final class FollowerStream: FrameReceiver {
         applier: FetchApplier
     ) {
         (self.connection, self.loop, self.appender, self.applier) = (connection, loop, appender, applier)
+        (output, turn) = (connection.output, loop.turn)
         connection.switchProtocol(to: self)
         tick()
     }
@@ -81,7 +84,7 @@ final class FollowerStream: FrameReceiver {
         if exchange(&isClosed, with: true) { return }
         connection.abort()
         connection.receiver = nil
-        loop.turn.markDirty(connection)
+        turn.markDirty(connection)
         for case let member? in members { end(member) }
     }
 
@@ -181,7 +184,7 @@ final class FollowerStream: FrameReceiver {
 
     private func send(_ frame: FollowerFrame) {
         reportedBytes = frame.receivedBytes
-        frame.write(to: connection.output)
-        loop.turn.markDirty(connection)
+        frame.write(to: output)
+        turn.markDirty(connection)
     }
 }

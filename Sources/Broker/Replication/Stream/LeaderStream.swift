@@ -13,7 +13,6 @@ final class LeaderStream: FrameReceiver {
         let traffic: TrafficCounters
         var source: StreamSource
         var sent: StreamSource.Progress?
-        var isQueued: Bool = false
         var isDeferred: Bool = false
 
         init(_ slot: StreamSlot, _ source: StreamSource, _ traffic: TrafficCounters) {
@@ -30,12 +29,15 @@ final class LeaderStream: FrameReceiver {
     private unowned let writer: PartitionWriter
     private unowned let owner: LeaderStreams
     private let connection: BrokerConnection
+    private let output: OutputQueue
     private let follower: BrokerID
     private let followerEpoch: Int64
     private let isAuthorized: () -> Bool
     /// Consumers at the follower wait for its high watermark.
     private let sendsCommitsAtOnce: Bool
     private var members: [Member?] = []
+    /// By slot. Apart from the members, so that a wake-up need not retain one.
+    private var isQueued: [Bool] = []
     private var indexes: [ObjectKey: Int32] = [:]
     private var queue: WorkList<Int32> = WorkList()
     /// The members whose high watermark the follower may still have to learn.
@@ -56,7 +58,7 @@ final class LeaderStream: FrameReceiver {
         (self.connection, self.follower, followerEpoch, self.isAuthorized) = (
             connection, follower, epoch, isAuthorized
         )
-        (self.loop, self.writer, self.owner) = (loop, writer, owner)
+        (self.loop, self.writer, self.owner, output) = (loop, writer, owner, connection.output)
         sendsCommitsAtOnce = loop.broker.config.sendsConsumersToTheirRack
     }
 
@@ -111,7 +113,10 @@ final class LeaderStream: FrameReceiver {
     }
 
     private func add(_ join: FollowerFrame.Join, at slot: StreamSlot, end: Offset) {
-        if slot.index == members.count, slot.index < Self.slotsMax { members.append(nil) }
+        if slot.index == members.count, slot.index < Self.slotsMax {
+            members.append(nil)
+            isQueued.append(false)
+        }
         guard members.indices.contains(Int(slot.index)), members[Int(slot.index)] == nil else {
             return close()
         }
@@ -146,7 +151,7 @@ final class LeaderStream: FrameReceiver {
     }
 
     private func enqueue(_ index: Int32) {
-        if let member = members[Int(index)], !exchange(&member.isQueued, with: true) { queue.append(index) }
+        if !exchange(&isQueued[Int(index)], with: true) { queue.append(index) }
     }
 
     /// Queues what has changed since the last round, for one send.
@@ -169,8 +174,8 @@ final class LeaderStream: FrameReceiver {
                 queue.append(index)
                 continue
             }
+            isQueued[Int(index)] = false
             guard let member = members[Int(index)] else { continue }
-            member.isQueued = false
             send(member, evenIfEmpty: sendsCommitsAtOnce)
             if member.source.hasMore { unfinished.append(index) }
         }
@@ -182,7 +187,7 @@ final class LeaderStream: FrameReceiver {
         for index in deferred.take() {
             guard let member = members[Int(index)] else { continue }
             member.isDeferred = false
-            if !member.isQueued { send(member, evenIfEmpty: true) }
+            if !isQueued[Int(index)] { send(member, evenIfEmpty: true) }
             if member.source.hasMore { enqueue(index) }
         }
     }
@@ -200,7 +205,7 @@ final class LeaderStream: FrameReceiver {
             member.sent = progress
         }
         if let slice = slice.take() {
-            connection.output.append(slice, of: member.source.partition)
+            output.append(slice, of: member.source.partition)
             window.didQueue(byteCount)
             member.traffic.addReplicated(byteCount)
             loop.counters.fetchBytes += UInt64(byteCount)
@@ -213,7 +218,7 @@ final class LeaderStream: FrameReceiver {
     }
 
     private func write(_ frame: LeaderFrame, recordBytes: Int = 0) {
-        frame.write(to: connection.output, recordBytes: recordBytes)
+        frame.write(to: output, recordBytes: recordBytes)
         connection.usage.responseBytes &+= LeaderFrame.headerBytes + recordBytes
         hasUnsent = true
     }

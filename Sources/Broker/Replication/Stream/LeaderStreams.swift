@@ -38,9 +38,9 @@ package final class LeaderStreams: PartitionObserver {
 
     package var isObserving: Bool { !streams.isEmpty }
 
-    package func partitionAdvanced(_ partition: Partition) {
-        for stream in streams where stream.partitionChanged(ObjectKey(partition)) { scheduleRound() }
-    }
+    package func partitionAdvanced(_ partition: Partition) { logsGrew([partition]) }
+
+    package func partitionsAdvanced(_ partitions: [Partition]) { logsGrew(partitions) }
 
     package func logsGrew(_ partitions: [Partition]) {
         for stream in streams {

@@ -20,11 +20,12 @@ struct CoalescedReads {
     /// Call after each read, with what it has dispatched.
     mutating func didRead(_ connection: SocketConnection, bytes: Int, requests: Int, now: Instant) {
         let outstanding = connection.broker.outstandingRequestCount
-        if outstanding > 1 || connection.waiting != nil {
-            if connection.waiting == nil { connection.waiting = Waiting() }
-            connection.waiting?.coalescer.didRead(
-                bytes: bytes, requests: requests, outstanding: outstanding, now: now)
+        if connection.waiting == nil {
+            guard outstanding > 1 else { return }
+            connection.waiting = Waiting()
         }
+        connection.waiting?.coalescer.didRead(
+            bytes: bytes, requests: requests, outstanding: outstanding, now: now)
         if requests > 0 { connection.waiting?.hasTimedOut = false }
         guard connection.waiting?.hasTimedOut == false, let coalescer = connection.waiting?.coalescer else {
             return
