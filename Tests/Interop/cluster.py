@@ -27,6 +27,8 @@ CLIENT_LOG = logging.getLogger("librdkafka")
 CLIENT_LOG.disabled = True
 # For tests in which a broker must stay away for longer than the cluster waits for it.
 SHORT_WAITS = {"controller.quorum.restart.wait.ms": 300, "leader.election.wait.ms": 500}
+# For tests in which a paused or starved broker must keep its leaderships and stay in the ISR.
+STEADY_ROLES = {"broker.session.timeout.ms": 60_000, "broker.demotion.enable": "false", "replica.stall.time.max.ms": 0}
 
 
 def random_id() -> str:

@@ -36,6 +36,12 @@ def restart_with(cluster, log, saved):
     cluster.start()
 
 
+def reset_after_election(cluster):
+    """Any broker refuses the reset until it has learned of the new leader."""
+    eventually(lambda: "no broker finds" in cluster.tool("cluster", "reset-bucket", "--dry-run", code=None), 30, 0.3)
+    cluster.tool("cluster", "reset-bucket", "--yes")
+
+
 def write_at(cluster, timestamp, values):
     producer = Producer(cluster.client_config({"batch.num.messages": 1}))
     for value in values:
@@ -125,7 +131,7 @@ def test_a_reset_is_refused_while_the_leader_waits_for_the_bucket(start, tmp_pat
     assert "waits for the bucket: t-0" in cluster.tool("cluster", "reset-bucket", "--yes", code=1)
     second.stop()
     assert leader(cluster, "t") is first
-    cluster.tool("cluster", "reset-bucket", "--yes")
+    reset_after_election(cluster)
     assert cluster.values("t") == {0: numbered(5)}
 
 
@@ -149,7 +155,7 @@ def test_a_reset_keeps_the_records_that_only_a_follower_has(start, tmp_path):
     assert "t-0 on broker 1" in cluster.tool("cluster", "reset-bucket", "--yes", code=1)
     cluster.tool("cluster", "reset-bucket", "--dry-run", "--force")
     elect(cluster, 1, 2)
-    cluster.tool("cluster", "reset-bucket", "--yes")
+    reset_after_election(cluster)
     assert cluster.values("t") == {0: numbered(6)}
 
 

@@ -62,8 +62,9 @@ def second_segment(cluster):
 def elect(cluster, *replicas):
     cluster.tool("topic", "reassign", "t", "--replicas", ",".join(map(str, replicas)), "--wait")
     cluster.wait_in_sync()
+    # A disk that was slow gets no leaderships for 30 s.
     eventually(
-        lambda: cluster.tool("topic", "elect", "t", code=None) and leader(cluster, "t").number == replicas[0], 30
+        lambda: cluster.tool("topic", "elect", "t", code=None) and leader(cluster, "t").number == replicas[0], 60
     )
 
 
@@ -631,5 +632,6 @@ def test_the_balancer_keeps_the_longest_replica_until_a_lost_bucket_is_filled_ag
     assert drain_is_held()
     cluster.tool("config", "set", "--cluster", f"{COPY_RATE}=50000000")
     wait_restore_point(cluster)
+    eventually(lambda: "would move" in cluster.tool("cluster", "drain", 1, "--dry-run", code=None), 30, every=0.3)
     cluster.tool("cluster", "drain", 1)
     assert cluster.values("t")[0] == LARGE[:25]

@@ -6,6 +6,7 @@ from confluent_kafka.admin import AdminClient
 
 from bench_runs import measure, started, workload_file
 from broker import needletail
+from cluster import STEADY_ROLES
 
 
 @pytest.mark.parametrize("command", ["produce", "produce --like-client", "end-to-end"])
@@ -41,17 +42,17 @@ def test_a_counted_run_ends_and_reports_when_its_broker_dies(make_broker):
 
 
 def test_a_paused_broker_does_not_hold_up_the_records_of_the_others(new_cluster):
-    cluster = new_cluster(3, {"min.insync.replicas": 1})
+    cluster = new_cluster(3, STEADY_ROLES | {"min.insync.replicas": 1})
     cluster.format()
     cluster.start()
     cluster.create("bench", [[1], [2], [3]])
-    load = "produce --idempotent --keys 100 --rate 90 --duration 3s --drain 1s"
+    load = "produce --idempotent --keys 100 --rate 90 --duration 3s --drain 5s"
     with started(load, cluster.client_config()["bootstrap.servers"]) as run:
         run.wait_for_records()
         cluster.servers[2].pause()
         result = run.result(code=1)
     cluster.servers[2].resume()
-    assert result["records"] >= 180 and 0 < result["failedRecords"] <= 90
+    assert result["books"]["acknowledged"] >= 180 and 0 < result["failedRecords"] <= 90
 
 
 @pytest.mark.parametrize("retries", [True, False])
@@ -80,7 +81,7 @@ def test_two_runs_on_one_topic_count_only_their_own_records(broker, topic, mode)
 def test_lost_repeated_and_reordered_records_are_counted(make_broker, tmp_path):
     broker = make_broker(group_initial_rebalance_delay_ms=0)
     config = {"bootstrap.servers": broker.bootstrap}
-    shape = {"partitionsPerTopic": 1, "messageSize": 1024, "producerRate": 128, "consumerBacklogSizeGB": 2**-11}
+    shape = {"partitionsPerTopic": 1, "messageSize": 1024, "producerRate": 128, "consumerBacklogSizeGB": 2**-10}
     with started(f"run {workload_file(tmp_path, **shape)}", broker.bootstrap) as run:
         run.wait_for_records()
         # While the consumer is paused, ten records are deleted, and two of them and three others are appended again.

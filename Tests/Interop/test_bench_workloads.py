@@ -173,7 +173,7 @@ def test_the_results_of_generators_on_two_hosts_merge_exactly(make_broker, tmp_p
         broker.prefix = hosts.prefixes[2]
         broker.start()
         load = command.format(workload_file(tmp_path, consumerPerSubscription=2, keyDistributor="RANDOM_NANO"))
-        load += f" --rate 200 --duration 1s --drain 2s --generators 2 --start-at {time.time() + 8}"
+        load += f" --rate 200 --duration 1s --drain 5s --generators 2 --start-at {time.time() + 8}"
         runs = [
             stack.enter_context(started(f"{load} --generator-index {n}", address, hosts.prefixes[n])) for n in (0, 1)
         ]

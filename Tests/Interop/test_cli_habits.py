@@ -179,7 +179,7 @@ def test_a_drain_through_the_api_is_throttled_until_it_ends(new_cluster):
     cluster.write("t", {0: [bytes(100_000)] * 100})
     api = API(cluster.servers[0].http_port)
     api.call("POST", "brokers/2/drain", {"bytesPerSecond": 1000})
-    eventually(lambda: api.call("GET", "reassignments")["items"][0]["copiedBytes"], what="the first fetch")
+    eventually(lambda: any(move["copiedBytes"] for move in api.items("reassignments")), 30, what="the first fetch")
     assert cluster.topics()["t"][0].replicas == [1, 2]
     api.call("POST", "brokers/2/drain", {"bytesPerSecond": 10**9})
     eventually(lambda: cluster.topics()["t"][0].replicas == [1], 60, every=0.5)

@@ -2,13 +2,14 @@
 
 import json
 import tarfile
+import time
 from contextlib import closing
 
 import pytest
 from confluent_kafka import Producer
 
 from broker import eventually
-from cluster import Cluster, http_get, metric
+from cluster import STEADY_ROLES, Cluster, http_get, metric
 from commands import objects
 from http_api import API
 from monitoring import samples
@@ -18,7 +19,7 @@ SECRETS = {"ssl.key.password": "secret-4711", "sasl.oauthbearer.jwks.endpoint.ur
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with closing(Cluster(tmp_path_factory.mktemp("slowness"), properties=SECRETS)) as cluster:
+    with closing(Cluster(tmp_path_factory.mktemp("slowness"), properties=SECRETS | STEADY_ROLES)) as cluster:
         cluster.start().create("orders", [[1, 2, 3]])
         cluster.write("orders", {0: [b"content-4711"] * 10})
         cluster.commit("billing", "orders", 3)
@@ -49,6 +50,7 @@ def test_a_paused_follower_is_named_and_counts_as_replication(cluster, api, topi
     producer.produce(topic, b"first")
     assert producer.flush(30) == 0
     replication, waited = phase(leader, "replication"), follower_wait(leader, slow)
+    since = int(time.time()) * 1000
     slow.pause()
     try:
         producer.produce(topic, b"x" * size)
@@ -62,9 +64,13 @@ def test_a_paused_follower_is_named_and_counts_as_replication(cluster, api, topi
         total = metric(leader, 'broker_request_seconds_sum{api="produce"}')
         return sum(phase(leader, name) for name in ("queue", "fsync", "replication")) == pytest.approx(total)
 
+    def is_in_traffic():
+        points = [point for point in api.get("traffic")["points"] if point["time"] >= since]
+        awaited = {wait["broker"] for point in points for wait in point["followerWaits"]}
+        return slow.number in awaited and any(point["replicationMs"] for point in points)
+
     eventually(adds_up, every=0.2)
-    eventually(lambda: any(point["replicationMs"] for point in api.get("traffic")["points"]), every=0.5)
-    assert slow.number in {wait["broker"] for point in api.get("traffic")["points"] for wait in point["followerWaits"]}
+    eventually(is_in_traffic, 30, every=0.5)
 
 
 def test_a_quota_counts_as_throttling(cluster, topic):
@@ -102,8 +108,8 @@ def test_lists_put_the_busiest_first(cluster, api):
 
 @pytest.mark.parametrize(("path", "waiting"), [("groups/billing", 7), ("queues/workers", 10)])
 def test_the_brokers_keep_the_history_of_lag(api, path, waiting):
-    eventually(lambda: api.get(path, history="true")["history"], 30, every=0.5)
-    assert api.get(path, history="true")["history"][-1]["waiting"] == waiting
+    history = eventually(lambda: api.get(path, history="true")["history"], 30, every=0.5)
+    assert history[-1]["waiting"] == waiting
     assert "history" not in api.get(path)
 
 
@@ -116,6 +122,10 @@ def test_browsing_the_console_counts_no_errors(api):
 def test_diagnostics_hold_the_state_but_no_secrets_or_records(cluster, tmp_path):
     path, (alive, _, dead) = tmp_path / "report.tar.gz", cluster.servers
     dead.stop()
+    apis = [API(server.http_port) for server in cluster.running]
+    eventually(lambda: all("fenced_broker" in [p["code"] for p in api.get("cluster")["problems"]] for api in apis), 30)
+    # Waits for the group's next coordinator.
+    assert cluster.committed("billing", "orders") == 3
     listeners = [f"--http={server.host}:{server.http_port}" for server in (alive, dead)]
     assert "metrics-2.txt may be incomplete" in cluster.tool("cluster", "diagnostics", "-o", path, *listeners)
     assert "exists" in cluster.tool("cluster", "diagnostics", "-o", path, code=1)
