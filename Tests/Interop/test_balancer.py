@@ -10,7 +10,7 @@ import time
 import pytest
 
 from broker import binary, eventually, needletail
-from cluster import SHORT_WAITS
+from cluster import SHORT_WAITS, STEADY_ROLES
 from http_api import API
 from stored_data import ARCHIVES, NO_EXPIRY
 from test_backup_guards import elect
@@ -138,7 +138,7 @@ def test_a_sole_replica_on_a_new_disk_follows_the_leader_that_replaces_it(new_cl
 
 
 def test_the_modes_repair_racks_replace_a_lost_broker_and_use_it_again(new_cluster):
-    cluster = new_cluster(3, SHORT_WAITS | {"balancer.interval.ms": 500, "balancer.broker.timeout.ms": 1000})
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES | {"balancer.interval.ms": 500, "balancer.broker.timeout.ms": 1000})
     for server, rack in zip(cluster.servers, "aab", strict=True):
         server.properties["broker.rack"] = rack
     cluster.start().create("t", [[1, 2]] * 4)
@@ -162,7 +162,7 @@ def test_the_modes_repair_racks_replace_a_lost_broker_and_use_it_again(new_clust
 
 @pytest.mark.usefixtures("closed_recorded_ports")
 def test_the_client_drives_the_moves_until_the_upgrade_is_finalized(new_cluster):
-    cluster = new_cluster(3, NO_EXPIRY)
+    cluster = new_cluster(3, NO_EXPIRY | STEADY_ROLES)
     with tarfile.open(min(ARCHIVES.glob("719c83e-cluster-*"))) as archive:
         archive.extractall(cluster.directory)
     cluster.formatted = True

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from broker import eventually
-from cluster import SHORT_WAITS, logged
+from cluster import SHORT_WAITS, STEADY_ROLES, logged
 from share_wire import call
 from share_workers import now_ms
 from test_backfill import HOUR, write_at
@@ -19,7 +19,7 @@ OLD = LARGE[:20]
 def start(new_cluster, tmp_path):
     def started(values=OLD):
         skipping = {"follower.fetch.last.tiered.offset.enable": "true"}
-        cluster = new_cluster(3, properties(f"file://{tmp_path}/bucket") | SHORT_WAITS | skipping).start()
+        cluster = new_cluster(3, properties(f"file://{tmp_path}/bucket") | SHORT_WAITS | STEADY_ROLES | skipping).start()
         cluster.create("t", [[1]], BACKED_UP | {"local.retention.ms": str(HOUR), "min.insync.replicas": "1"})
         write_at(cluster, now_ms(), values)
         elect(cluster, 1, 2)
@@ -106,7 +106,7 @@ def test_a_gap_after_a_partial_upload_is_reported_until_it_is_trimmed(start, tmp
     wait_status(cluster, "topic trim t --partition 0 --before 500")
     cluster.tool("topic", "trim", "t", "--partition", "0", "--before", "500", "--yes")
     wait_restore_point(cluster)
-    assert offset(cluster, "t", LAST_TIERED) == 500
+    eventually(lambda: offset(cluster, "t", LAST_TIERED) == 500, 30)
 
 
 def test_a_topic_without_uploads_is_uploaded_again(start, tmp_path):

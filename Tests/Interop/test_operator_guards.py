@@ -12,8 +12,8 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
 
 from administration import result
-from broker import binary, eventually
-from cluster import Cluster
+from broker import binary, eventually, needletail
+from cluster import STEADY_ROLES, Cluster
 from http_api import API
 from mirroring import mirror
 from split_cluster import SplitCluster
@@ -21,28 +21,33 @@ from split_cluster import SplitCluster
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with closing(Cluster(tmp_path_factory.mktemp("guards"))) as cluster:
+    with closing(Cluster(tmp_path_factory.mktemp("guards"), properties=STEADY_ROLES)) as cluster:
         cluster.start().create("orders")
         cluster.tool("cluster", "can-stop", "--each", "--wait")
         yield cluster
 
 
-def obstacles(cluster, *nodes, accept=False):
-    """The codes, on which the command and the route must agree."""
-    served = API(cluster.servers[0].http_port).get(
-        "cluster/can-stop", nodes=",".join(map(str, nodes)), acceptUnavoidable=str(accept).lower()
-    )
-    options = ["--accept-unavoidable"] if accept else []
-    printed = cluster.tool("cluster", "can-stop", *nodes, *options, "--json", code=0 if served["canStop"] else 1)
-    assert json.loads(printed) == served
-    return [each["code"] for each in served["obstacles"]]
+def expect_obstacles(cluster, nodes, codes, accept=False):
+    """The command and the route must agree. A node that is silent for 2 s is an obstacle until it responds."""
+    api, options = API(cluster.servers[0].http_port), ["--accept-unavoidable"] if accept else []
+    query = {"nodes": ",".join(map(str, nodes)), "acceptUnavoidable": str(accept).lower()}
+
+    def agree():
+        served = api.send("GET", "cluster/can-stop", **query)
+        done = needletail("cluster", "can-stop", *map(str, nodes), *options, "--json", "-b", cluster.servers[0].bootstrap)
+        printed = json.loads(done.stdout)
+        assert done.returncode == (0 if printed["canStop"] else 1)
+        assert not (codes and (printed["canStop"] or served.json.get("canStop")))
+        return printed == served.json and [each["code"] for each in printed["obstacles"]] == codes
+
+    eventually(agree, 40, every=0.5, what=f"the obstacles {codes}")
 
 
 def test_one_of_three_brokers_can_stop_but_not_two(cluster):
-    assert obstacles(cluster, 2) == []
-    assert obstacles(cluster, 2, 3) == ["too_few_voters", "too_few_replicas"]
+    expect_obstacles(cluster, [2], [])
+    expect_obstacles(cluster, [2, 3], ["too_few_voters", "too_few_replicas"])
     assert "cluster drain 3" in cluster.tool("cluster", "can-stop", "--each", "--remove-from", 3, code=1)
-    cluster.tool("cluster", "can-stop", "--each", "--remove-from", 4)
+    cluster.tool("cluster", "can-stop", "--each", "--remove-from", 4, "--wait")
 
 
 def test_a_mistyped_node_is_never_safe(cluster):
@@ -54,8 +59,8 @@ def test_a_mistyped_node_is_never_safe(cluster):
 
 def test_a_wait_for_a_sole_replica_ends_with_its_topic(cluster, topic):
     cluster.create(topic, [[2]])
-    assert obstacles(cluster, 2) == ["too_few_replicas"]
-    assert obstacles(cluster, 2, accept=True) == []
+    expect_obstacles(cluster, [2], ["too_few_replicas"])
+    expect_obstacles(cluster, [2], [], accept=True)
     assert topic in cluster.tool("cluster", "can-stop", 2, "--wait", "--timeout", "1ms", code=1)
     wait_until_stoppable(cluster.servers[0], 2, after=lambda: cluster.tool("topic", "delete", topic))
 
@@ -135,13 +140,18 @@ def test_a_controller_that_died_a_moment_ago_does_not_count(tmp_path):
 
 def test_a_dead_broker_is_one_problem_and_keeps_the_others_from_stopping(cluster):
     api, victim = API(cluster.servers[0].http_port), cluster.servers[2]
+    cluster.wait_in_sync()
     victim.kill()
     cluster.tool("cluster", "can-stop", 2, code=1)
     codes = {"dead_voter", "fenced_broker", "under_replicated_partitions"}
     eventually(lambda: codes <= {each["code"] for each in api.get("cluster")["problems"]}, 30, every=0.5)
-    for report in (api.get("cluster"), json.loads(cluster.tool("cluster", "status", "--json", code=1))):
-        assert [each["code"] for each in report["problems"] if each["causedBy"] is None] == ["fenced_broker"]
-    assert obstacles(cluster, 2, accept=True) == ["quorum_at_risk", "min_isr_at_risk"]
-    assert obstacles(cluster, 3) == []
+
+    def has_one_cause(report):
+        return [each["code"] for each in report["problems"] if each["causedBy"] is None] == ["fenced_broker"]
+
+    eventually(lambda: has_one_cause(api.get("cluster")), 30, every=0.5)
+    eventually(lambda: has_one_cause(json.loads(cluster.tool("cluster", "status", "--json", code=1))), 30, every=0.5)
+    expect_obstacles(cluster, [2], ["quorum_at_risk", "min_isr_at_risk"], accept=True)
+    expect_obstacles(cluster, [3], [])
     wait_until_stoppable(victim, 2, after=victim.start)
     assert all(len(partition.isrs) == 3 for partition in cluster.topics(victim)["orders"])

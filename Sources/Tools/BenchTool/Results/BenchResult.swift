@@ -9,6 +9,8 @@ struct BenchResult {
     var options: Described = []
     var startedAtMs: Int64 = 0
     var seconds: Double = 0
+    /// The part of `seconds` after the end of the schedule, if the generator woke up late.
+    var overrunSeconds: Double = 0
     var isInterrupted: Bool = false
     /// False where records were only sent.
     var isAcknowledged: Bool = true
@@ -56,7 +58,7 @@ struct BenchResult {
         guard let targetRate, let books else { return nil }
         // Some records linger or are in flight at the end of any run.
         let pending = 0.1 * targetRate + Double(lingeringRecords)
-        let scheduled = targetRate * seconds
+        let scheduled = targetRate * (seconds - overrunSeconds)
         let expected = scheduled - max(0.05 * scheduled, pending) - 10
         var sides: [(name: String, count: Int)] = [("producers", counts.acknowledged)]
         if books.deliveries != nil, backlog == nil {

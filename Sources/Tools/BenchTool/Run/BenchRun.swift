@@ -146,6 +146,7 @@ final class BenchRun {
         let end = now()
         meter.timeline.stop()
         (result.seconds, result.counts) = (Double(end - start) / 1e9, meter.counts)
+        result.overrunSeconds = Double(end - min(end, limit)) / 1e9
         (result.batchBytes, result.requests) = (meter.reported.batchBytes, meter.reported.requests)
         (result.commits, result.rebalances) = (meter.commitCount, meter.rebalanceCount)
         result.own = ProcessSample(pid: getpid())?.since(own)
