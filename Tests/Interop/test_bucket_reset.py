@@ -18,8 +18,8 @@ OLD = LARGE[:20]
 @pytest.fixture
 def start(new_cluster, tmp_path):
     def started(values=OLD):
-        skipping = {"follower.fetch.last.tiered.offset.enable": "true"}
-        cluster = new_cluster(3, properties(f"file://{tmp_path}/bucket") | SHORT_WAITS | STEADY_ROLES | skipping).start()
+        extra = SHORT_WAITS | STEADY_ROLES | {"follower.fetch.last.tiered.offset.enable": "true"}
+        cluster = new_cluster(3, properties(f"file://{tmp_path}/bucket") | extra).start()
         cluster.create("t", [[1]], BACKED_UP | {"local.retention.ms": str(HOUR), "min.insync.replicas": "1"})
         write_at(cluster, now_ms(), values)
         elect(cluster, 1, 2)

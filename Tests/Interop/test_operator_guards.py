@@ -34,7 +34,7 @@ def expect_obstacles(cluster, nodes, codes, accept=False):
 
     def agree():
         served = api.send("GET", "cluster/can-stop", **query)
-        done = needletail("cluster", "can-stop", *map(str, nodes), *options, "--json", "-b", cluster.servers[0].bootstrap)
+        done = needletail("cluster", "can-stop", *nodes, *options, "--json", "-b", cluster.servers[0].bootstrap)
         printed = json.loads(done.stdout)
         assert done.returncode == (0 if printed["canStop"] else 1)
         assert not (codes and (printed["canStop"] or served.json.get("canStop")))

@@ -240,9 +240,9 @@ package struct LeaderReplica: Sendable {
             && follower.report.start >= startOffset && isAdmissible(follower) && !lacksUncommittedBacklog(follower)
     }
 
-    /// Below the minimum ISR the high watermark stands while acks=1 writes go on. A move that ended there would delete them all.
+    /// Below the minimum ISR the high watermark stands while acks=1 writes go on. A replica that joined there and then led would delete them all.
     private func lacksUncommittedBacklog(_ follower: Follower) -> Bool {
-        fillingCount > 0 && inSyncCount < requiredInSync(inSyncMin) && isLagging(follower) && !follower.pace.isAwaited
+        inSyncCount < requiredInSync(inSyncMin) && isLagging(follower) && !follower.pace.isAwaited
     }
 
     /// An ISR that is too small takes a slow replica rather than none.

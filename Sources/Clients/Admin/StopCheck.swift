@@ -5,25 +5,27 @@ package import Vocabulary
 /// Whether the quorum and every partition's minimum ISR would survive if some nodes stopped.
 package struct StopCheck {
     package typealias Finding = ClusterDiagnosis.Finding
+    /// A reassignment in progress.
+    package typealias Move = (target: [Int32], adding: [Int32])
 
     /// A voter responds several times a second.
     private static let silentMaxMs: Int64 = 2000
     private static let examplesMax: Int = 5
 
     private let facts: ClusterDiagnosis.Facts
-    private let targets: [TopicPartition: [Int32]]
+    private let moves: [TopicPartition: Move]
     private let acceptsUnavoidable: Bool
     /// Nodes that cannot be relied on, although an ISR may still list them.
     private let unhealthy: Set<Int32>
 
     /// - Parameters:
     ///   - facts: with all topics of the nodes in question, and their `minInSync`.
-    ///   - targets: the replicas after each reassignment in progress, which may end before the nodes stop.
+    ///   - moves: these may end before the nodes stop.
     ///   - acceptsUnavoidable: where even a healthy cluster has too few other replicas or voters, all of those suffice.
     package init(
-        _ facts: ClusterDiagnosis.Facts, targets: [TopicPartition: [Int32]] = [:], acceptsUnavoidable: Bool
+        _ facts: ClusterDiagnosis.Facts, moves: [TopicPartition: Move] = [:], acceptsUnavoidable: Bool
     ) {
-        (self.facts, self.targets, self.acceptsUnavoidable) = (facts, targets, acceptsUnavoidable)
+        (self.facts, self.moves, self.acceptsUnavoidable) = (facts, moves, acceptsUnavoidable)
         let faulty = facts.faults.filter { !$0.isRecovering && $0.cause != "clock" }.map(\.nodeId)
         let silent = facts.quorum.map(Self.silenceMs)?.filter { $1 > Self.silentMaxMs } ?? [:]
         unhealthy = Set(facts.brokers).subtracting(facts.running)
@@ -140,8 +142,8 @@ package struct StopCheck {
         }) {
             for (index, partition) in topic.partitions.enumerated() {
                 var states = [(replicas: partition.replicas, isr: partition.isr)]
-                if let target = targets[TopicPartition(topic: name, partition: Int32(index))] {
-                    states.append((target, target))
+                if let (target, adding) = moves[TopicPartition(topic: name, partition: Int32(index))] {
+                    states.append((target, target.filter((partition.isr + adding).contains)))
                 }
                 states.removeAll { !$0.isr.contains(where: serving.contains) }
                 if states.isEmpty { continue }

@@ -11,7 +11,7 @@ package struct StopSurvey {
     package init(_ session: any SurveyConnection, acceptsUnavoidable: Bool) throws {
         let start: Instant = session.currentTime
         // First, so that the survey shows the result of a move that ends in between.
-        let targets = try Self.targets(session)
+        let moves = try Self.moves(session)
         let survey = try StatusSurvey(session, for: .stop)
         var facts = survey.facts
         if facts.quorum != nil {
@@ -19,22 +19,22 @@ package struct StopSurvey {
                 try session.describeQuorum(withinMs: StatusSurvey.quorumMs)?.partition
             }
         }
-        check = StopCheck(facts, targets: targets, acceptsUnavoidable: acceptsUnavoidable)
+        check = StopCheck(facts, moves: moves, acceptsUnavoidable: acceptsUnavoidable)
         hiddenTopics = survey.hiddenTopics
     }
 
     /// Empty if the broker refuses or stalls, which the survey then finds too.
-    private static func targets(_ session: any SurveyConnection) throws -> [TopicPartition: [Int32]] {
-        var targets: [TopicPartition: [Int32]] = [:]
+    private static func moves(_ session: any SurveyConnection) throws -> [TopicPartition: StopCheck.Move] {
+        var moves: [TopicPartition: StopCheck.Move] = [:]
         let results = try session.callEach(
             AdminRequests.listReassignments(), to: [.any], withinMs: StatusSurvey.quorumMs)
         for topic in (try? results[0].get())?.topics ?? [] {
             for move in topic.partitions {
-                targets[TopicPartition(topic: topic.name, partition: move.partitionIndex)] =
-                    move.replicas.filter { !move.removingReplicas.contains($0) }
+                moves[TopicPartition(topic: topic.name, partition: move.partitionIndex)] =
+                    (move.replicas.filter { !move.removingReplicas.contains($0) }, move.addingReplicas)
             }
         }
-        return targets
+        return moves
     }
 
     /// Empty if the groups can stop one after the other, and the nodes of each group together.

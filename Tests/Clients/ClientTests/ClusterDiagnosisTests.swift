@@ -86,8 +86,9 @@ struct ClusterDiagnosisTests {
         facts.running = [1, 2, 3]
         facts.topics["t"]?.partitions[0].replicas = [3, 2]
         facts.topics["t"]?.partitions[0].isr = [2]
-        let codes = [[:], [TopicPartition(topic: "t", partition: 0): [Int32(3)]]].map {
-            StopCheck(facts, targets: $0, acceptsUnavoidable: false).obstacles(toStopping: [3]).map(\.code)
+        let move: [TopicPartition: StopCheck.Move] = [.init(topic: "t", partition: 0): ([3], [3])]
+        let codes = [[:], move].map {
+            StopCheck(facts, moves: $0, acceptsUnavoidable: false).obstacles(toStopping: [3]).map(\.code)
         }
         #expect(codes == [[], ["too_few_replicas"]])
     }

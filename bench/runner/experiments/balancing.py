@@ -54,6 +54,7 @@ def growth(run: Run, rounds: int = 3, partitions: int = 60, percent: float = 50,
            partition_mib: int = 32) -> None:
     """Produce latency while `balancer.mode=full` spreads a topic from three brokers to five, without a command.
     Four producers write at a percentage of the three brokers' maximum rate. Retention limits each partition's size.
+    The new brokers bring no cores or disks of their own, so the last case shows what they cost without moves.
     """
     config = {"retention.bytes": partition_mib << 20, "segment.bytes": max(1, partition_mib // 2) << 20}
     for _ in range(rounds):
@@ -65,14 +66,17 @@ def growth(run: Run, rounds: int = 3, partitions: int = 60, percent: float = 50,
             run.settle()
             before = target.bench(f"{load} {duration}")
             during, took = grow(target, load)
+            run.settle()
+            after = target.bench(f"{load} {duration}")
         # The interrupt abandons the records in flight.
         unfinished = during["books"]["unfinished"]
         if during["failedRecords"] > unfinished:
             run.failures.append(f"records failed while the cluster grew: {during['errors']}")
-        ratio = during["latencyMs"]["p99"] / before["latencyMs"]["p99"]
-        outcome = {"p99 / p99 before": ratio, "s": took, "records in flight at the end": unfinished}
+        outcome = {f"p99 / p99 {name}": during["latencyMs"]["p99"] / other["latencyMs"]["p99"]
+                   for name, other in (("before", before), ("after", after))}
+        outcome |= {"s": took, "records in flight at the end": unfinished}
         for case, result, more in (("three brokers", before, {"maximum MB/s": maximum["mbPerSecond"]}),
-                                   ("growing to five", during, outcome)):
+                                   ("growing to five", during, outcome), ("five brokers", after, {})):
             waits = {f"{name} ms": result["latencyMs"][name] for name in ("p50", "p99")}
             run.table.add(case, {"MB/s": result["mbPerSecond"]} | waits | more)
             if result["recordsPerSecond"] < 0.95 * result["targetRecordsPerSecond"]:

@@ -143,8 +143,10 @@ package final class PartitionLoader {
     ) -> LogOpenJob {
         guard state.replicas.contains(loop.nodeID) else {
             for index in found {
+                // The others may have left its records to a bucket, which this broker has not checked yet.
                 let isRedundant =
-                    wasMovedCleanly(TopicIDPartition(topic: topic, partition: id.partition), state)
+                    !config.log.evictsUploadedRecords
+                    && wasMovedCleanly(TopicIDPartition(topic: topic, partition: id.partition), state)
                     && (try? directories[index].directory?.topicID(of: id)) == topic
                 if isRedundant {
                     loop.log(

@@ -26,6 +26,7 @@ package final class RemoteStorage: Sendable {
         package var restorePointAgeMs: Int64 = 0
         /// Of the last check of the store's marker. `notFound` means that it is not this cluster's store.
         package var storeError: ObjectError?
+        package var hasCheckedStore: Bool = false
         /// Why one of the `restoringPartitions` makes no progress.
         package var downloadProblem: String?
         /// Why unused objects stay in the bucket.

@@ -137,7 +137,7 @@ package final class StoreMonitor {
     }
 
     private func record(_ error: ObjectError?) -> ObjectError? {
-        loop.remote.storage.count { $0.storeError = error }
+        loop.remote.storage.count { ($0.storeError, $0.hasCheckedStore) = (error, true) }
         if let error, error.reason == .notFound, errorLine.occurred(at: loop.now) != nil {
             loop.log(
                 .error,

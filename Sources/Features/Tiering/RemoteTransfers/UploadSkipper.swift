@@ -154,7 +154,11 @@ package final class UploadSkipper: RecordSkipper {
         _ partition: Partition, from leaderStart: Offset, until deadline: Instant,
         _ finish: @escaping (Result<Partition.Adjustment?, RemoteError>) -> Void
     ) {
-        if let manifest = partition.tier.log?.manifest, manifest.stableEnd >= leaderStart {
+        // A broker that has just started gives its first look for the marker half of the time.
+        let isChecked =
+            loop.remote.storage.counters.hasCheckedStore
+            || deadline.milliseconds(since: loop.now) < Self.waitMaxMs / 2
+        if isChecked, let manifest = partition.tier.log?.manifest, manifest.stableEnd >= leaderStart {
             let start = skipsAllUploaded(partition) ? manifest.stableEnd : leaderStart
             let history = skipsAllUploaded(partition) ? nil : partition.reader?.history
             let doubtful = recordsBeforeElection(in: partition)
@@ -176,7 +180,7 @@ package final class UploadSkipper: RecordSkipper {
                     return try .resume(after: index.producers()[0].rewound(to: start))
                 }, completion: finish)
         }
-        // This broker's metadata lags behind the leader's.
+        // This broker's metadata may lag behind the leader's.
         guard loop.now < deadline else { return }
         loop.timers.schedule(at: loop.now.adding(milliseconds: Self.pollMs)) { [unowned self] in
             read(partition, from: leaderStart, until: deadline, finish)

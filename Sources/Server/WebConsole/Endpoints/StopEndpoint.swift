@@ -32,16 +32,17 @@ struct StopEndpoint {
         }
         facts.topics =
             ClusterIndex.summarize(call.image, including: Set(ids.map { BrokerID($0) })).notableTopics
-        var targets: [TopicPartition: [Int32]] = [:]
+        var moves: [TopicPartition: StopCheck.Move] = [:]
         for topic in facts.topics.keys.compactMap(call.image.topic(named:)) {
             facts.minInSync[topic.name] = call.minInSyncReplicas(of: topic.name)
             for (index, state) in call.image.partitions(of: topic).enumerated() where state.isMoving {
-                targets[TopicPartition(topic: topic.name, partition: Int32(index))] = state.targetReplicas
-                    .map(\.value)
+                moves[TopicPartition(topic: topic.name, partition: Int32(index))] = (
+                    state.targetReplicas.map(\.value), state.adding.map(\.value)
+                )
             }
         }
         let check = StopCheck(
-            facts, targets: targets, acceptsUnavoidable: call.parameters["acceptUnavoidable"]?.isTrue == true)
+            facts, moves: moves, acceptsUnavoidable: call.parameters["acceptUnavoidable"]?.isTrue == true)
         if let id = check.unknownNode(among: ids) {
             throw APIError(404, "NOT_FOUND", "The cluster has no node \(id).")
         }

@@ -30,9 +30,8 @@ struct LeaderReplicaTests {
         #expect(leader.step(.synced(upTo: 15)) == [.advanceHighWatermark(to: 15)])
     }
 
-    @Test func `below the minimum ISR, a new replica joins only with the uncommitted records`() {
+    @Test func `below the minimum ISR, a replica joins only with the uncommitted records`() {
         var leader = leader(isr: [], inSyncMin: 2)
-        leader.fillingCount = 1
         #expect(leader.step(.appended(endOffset: 500)) == [])
         #expect(leader.step(report(10, by: 3)) == [])
         #expect(leader.step(report(500, by: 3)) == [proposal(3)])

@@ -131,10 +131,13 @@ package struct BucketOwnership {
         }
     }
 
-    private func reset(_ marker: UInt64, force: Bool) {
+    private func reset(_ marker: UInt64, force: Bool, lossOfObjects: String? = nil) {
         let losses =
             force
-            ? [] : [lossOfRestoredRecords, lossOfReplicatedRecords, lossWithoutLeader].compactMap { $0 }
+            ? []
+            : [lossOfObjects, lossOfRestoredRecords, lossOfReplicatedRecords, lossWithoutLeader].compactMap {
+                $0
+            }
         guard losses.isEmpty else {
             return completion(MetadataError(.policyViolation, losses.joined(separator: " ")))
         }
@@ -201,7 +204,7 @@ package struct BucketOwnership {
     }
 
     /// The marker is empty and the oldest object, so a copy tool or a lifecycle rule can drop it alone. Checks a sample.
-    private func checkManifestsAreLost(marker: String, then next: @escaping () -> Void) {
+    private func findRemainingObjects(marker: String, then next: @escaping (_ warning: String?) -> Void) {
         let remote = loop.image.remote
         let keys = remote.uploadedPartitions.compactMap { key -> String? in
             guard let manifest = remote[key]?.manifest, !manifest.isBackup,
@@ -213,11 +216,11 @@ package struct BucketOwnership {
             keys.prefix(20),
             { key, proceed in
                 steps.onDataLoss { _ in proceed() }.send(.get(key, nil)) { _ in
-                    let reason =
-                        "The bucket lacks the cluster's marker, but still has \(key). To keep its records, create \(marker) as an empty object. To give them up, add --force."
-                    completion(MetadataError(.policyViolation, reason))
+                    next(
+                        "The bucket lacks the cluster's marker, but still has \(key). If 'cluster restore --verify' finds nothing missing, create \(marker) as an empty object. To give up the bucket's records, add --force."
+                    )
                 }
-            }, then: next)
+            }, then: { next(nil) })
     }
 
     /// Gives up what was uploaded to a store that is lost. The leaders then upload their local logs.
@@ -240,7 +243,7 @@ package struct BucketOwnership {
         steps.onDataLoss { _ in
             force
                 ? reset(marker, force: true)
-                : checkManifestsAreLost(marker: key) { reset(marker, force: false) }
+                : findRemainingObjects(marker: key) { reset(marker, force: false, lossOfObjects: $0) }
         }.send(.get(key, nil)) { _ in
             completion(
                 MetadataError(
