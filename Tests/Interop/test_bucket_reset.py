@@ -120,20 +120,20 @@ def test_a_topic_without_uploads_is_uploaded_again(start, tmp_path):
     assert cluster.values("t") == {0: OLD}
 
 
-@pytest.mark.parametrize("refuses", [False, True], ids=["emptied", "refusing"])
-def test_a_follower_that_ends_before_its_leaders_start_keeps_its_log_until_the_reset(start, tmp_path, refuses):
+@pytest.mark.parametrize("fault", ["emptied", "refusing", "unmarked"])
+def test_a_follower_that_ends_before_its_leaders_start_keeps_its_log_until_the_reset(start, tmp_path, fault):
     cluster = start()
     first = cluster.servers[0]
     first.stop()
     write_at(cluster, now_ms() - 2 * HOUR, [b"evicted"])
     wait_evicted(cluster, "t")
     bucket = tmp_path / "bucket"
-    bucket.rename(tmp_path / "lost")
-    if refuses:
+    (min(bucket.glob("*/cluster/marker-*")) if fault == "unmarked" else bucket).rename(tmp_path / "lost")
+    if fault == "refusing":
         bucket.symlink_to(bucket)
     first.start(40)
     eventually(lambda: logged(first, "A follower may have the only copy"), 30)
-    if refuses:
+    if fault == "refusing":
         wait_status(cluster, "symbolic links")
         bucket.unlink()
     assert any(OLD[0] in path.read_bytes() for path in first.partition_directory("t").glob("*.log"))
@@ -152,11 +152,16 @@ def test_a_bucket_that_lacks_only_its_marker_is_not_reset(start, tmp_path):
     assert cluster.values("t") == {0: OLD}
 
 
-def test_a_replica_that_is_reassigned_while_the_bucket_is_lost_is_kept(start, tmp_path):
+@pytest.mark.parametrize("is_away", [False, True])
+def test_a_replica_that_is_reassigned_while_the_bucket_is_lost_is_kept(start, tmp_path, is_away):
     cluster = start()
     (tmp_path / "bucket").rename(tmp_path / "lost")
     cluster.write("t", {0: [b"after"]})
     wait_status(cluster, "Broker 1 cannot use its object store")
-    cluster.tool("topic", "reassign", "t", "--replicas", "2")
+    if is_away:
+        cluster.servers[0].stop()
+    cluster.tool("topic", "reassign", "t", "--replicas", "2,3", "--wait")
+    if is_away:
+        cluster.servers[0].start(40)
     directory = cluster.servers[0].log_dirs[0]
     eventually(lambda: any(OLD[0] in path.read_bytes() for path in directory.glob("t-*-stray/*.log")), 30)

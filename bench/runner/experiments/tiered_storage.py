@@ -80,18 +80,30 @@ def tiered_read(run: Run, delay_ms: float = 30, rounds: int = 3) -> None:
 
 @experiment(3)
 def tiered_produce(run: Run, delay_ms: float = 30, rounds: int = 3) -> None:
-    """Produce latency on three brokers at a fifth of their maximum rate. Above that, MinIO saturates the cores."""
-    target, pool = on_s3(run, run.pick(3, 1), delay_ms)[0], run.enter_context(ThreadPoolExecutor(1))
+    """Produce latency on three brokers at a fifth of their maximum rate. Above that, MinIO saturates the cores.
+    To account for MinIO's CPU, one case has no tiering while another client uploads and downloads at the same rate.
+    """
+    def keep_busy() -> None:
+        began, body = time.monotonic(), random.randbytes(8 << 20)
+        interval = len(body) / (rate * 1e6)
+        for step in range(run.pick(int(15 / interval) + 1, 1)):
+            time.sleep(max(0, began + step * interval - time.monotonic()))
+            bucket.put("other", body)
+            bucket.get("other")
+
+    (target, bucket), pool = on_s3(run, run.pick(3, 1), delay_ms), run.enter_context(ThreadPoolExecutor(1))
     fill(run, target, "history", 1)
     load = ("produce --create-topic --delete-topic --topic-config=file.delete.delay.ms=0 --producers=4 --like-client "
             + run.pick("--partitions=12 --warmup=3s --duration=12s", "--records=100"))
     rate = max(1, int(target.bench(load)["mbPerSecond"] / 5))
     target.tool(f"config set --cluster remote.log.manager.fetch.max.bytes.per.second={rate * 10**6}")
-    plain, tiered = "without tiering", "with uploads and a remote reader"
-    for case in run.alternate([plain, tiered], rounds):
+    plain, busy, tiered = "without tiering", "beside another client of MinIO", "with uploads and a remote reader"
+    for case in run.alternate([plain, busy, tiered], rounds):
         reads = ["consume --topic=history" + run.pick(" --duration=15s", "")] if case == tiered else []
-        readers = pool.map(target.bench, reads)
+        readers, other = pool.map(target.bench, reads), pool.submit(keep_busy) if case == busy else None
         result = target.bench(f"{load} --rate={rate}MB --topic-config=remote.storage.enable={case == tiered}")
+        if other:
+            other.result()
         run.table.add(case, {"MB/s": result["mbPerSecond"], "p99 ms": result["latencyMs"]["p99"],
                              "remote reader's MB/s": sum(reader["mbPerSecond"] for reader in readers)})
 
