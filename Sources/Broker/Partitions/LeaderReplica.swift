@@ -101,6 +101,7 @@ package struct LeaderReplica: Sendable {
         var standing = Standing.out {
             didSet {
                 if standing != .out { pace.reset() }
+                if standing == .inSync { (backlogDeadline, isBacklogOverdue) = (.distantFuture, false) }
                 if oldValue == .inSync { hasAdvanced = false }
             }
         }
@@ -109,6 +110,9 @@ package struct LeaderReplica: Sendable {
         var isExcluded = false
         /// Its position has moved since it left the ISR.
         var hasAdvanced = false
+        /// See `lacksUncommittedBacklog`.
+        var isBacklogOverdue = false
+        var backlogDeadline = Instant.distantFuture
         /// It was removed for not reaching this offset. A high watermark that stands still must not readmit it.
         var rejoinsAt: Offset = 0
         /// When its log end last changed.
@@ -126,12 +130,13 @@ package struct LeaderReplica: Sendable {
     private var writeCaching: Bool
     private var inSyncMin: Int
     private var inSyncLimit = Int.max
-    /// `PartitionState.fillingCount`.
-    var fillingCount = 0
+    /// The replicas that a reassignment adds, until they are in sync.
+    var filling: [BrokerID] = []
     private var followers: [Follower] = []  // Sorted by id, so that effects come in one order.
     /// Since when `checked` has seen uncommitted records at this high watermark.
     private var waitingSince: Instant?
     private var areCommitsStalled = false
+    private static let backlogWaitMs: Int64 = 5000
     private static let stallMs: Int64 = 1000
     private var isProposing = false
     /// The last proposal added a follower and was refused.
@@ -229,6 +234,10 @@ package struct LeaderReplica: Sendable {
         } else {
             followers[i].pace.reset()
         }
+        if followers[i].standing == .out, reached >= highWatermark, lacksUncommittedBacklog(followers[i]), !filling.contains(id) {
+            followers[i].backlogDeadline = min(followers[i].backlogDeadline, now.adding(milliseconds: Self.backlogWaitMs))
+            followers[i].isBacklogOverdue = now >= followers[i].backlogDeadline
+        }
         guard followers[i].standing != .inSync, joins(followers[i]), mayPropose(at: now) else { return advanceHighWatermark() }
         followers[i].standing = .joining
         return advanceHighWatermark() + propose(followers.filter { $0.standing != .out })
@@ -241,8 +250,9 @@ package struct LeaderReplica: Sendable {
     }
 
     /// Below the minimum ISR the high watermark stands while acks=1 writes go on. A replica that joined there and then led would delete them all.
+    /// One that returns is held back only briefly, because it may be slow or throttled, and nothing commits without it.
     private func lacksUncommittedBacklog(_ follower: Follower) -> Bool {
-        inSyncCount < requiredInSync(inSyncMin) && isLagging(follower) && !follower.pace.isAwaited
+        inSyncCount < requiredInSync(inSyncMin) && isLagging(follower) && !follower.pace.isAwaited && !follower.isBacklogOverdue
     }
 
     /// An ISR that is too small takes a slow replica rather than none.
@@ -254,7 +264,7 @@ package struct LeaderReplica: Sendable {
     }
 
     private var earlyRemovalFloor: Int {
-        PartitionState.earlyRemovalFloor(replicas: count - fillingCount, requiredInSync: requiredInSync(inSyncMin))
+        PartitionState.earlyRemovalFloor(replicas: count - filling.count, requiredInSync: requiredInSync(inSyncMin))
     }
 
     private mutating func expireTimers(at now: Instant) {

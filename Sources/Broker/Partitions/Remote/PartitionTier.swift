@@ -54,8 +54,9 @@ package struct PartitionTier {
 
     /// A follower applies its own local retention, so that a new replica which leads does not empty the others.
     /// That needs the certainty that its records before the leader's start are the committed ones.
-    package func noteLeaderStart(_ start: Offset) {
-        let matches = matchesUploads
+    /// - Parameter isChecked: the leader has the last record of this log, and has found no divergence.
+    package func noteLeaderStart(_ start: Offset, isChecked: Bool = false) {
+        let matches = isChecked || matchesUploads
         partition.withReader { state, reader in
             if start <= state.tier.log?.start ?? 0 { state.tier.leaderStart = 0 }
             let election = max(

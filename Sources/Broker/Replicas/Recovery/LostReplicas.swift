@@ -64,7 +64,8 @@ package final class LostReplicas: LoopService {
     /// For a replica that is being deleted.
     /// - Returns: whether it is or was corrupt.
     func forget(_ key: TopicIDPartition) -> Bool {
-        [corrupt.remove(key), recreated.remove(key)] != [nil, nil]
+        withoutDirectory.remove(key)
+        return [corrupt.remove(key), recreated.remove(key)] != [nil, nil]
     }
 
     func takeWithoutDirectory(_ key: TopicIDPartition) -> Bool { withoutDirectory.remove(key) != nil }

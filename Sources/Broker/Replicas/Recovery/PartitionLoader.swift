@@ -145,7 +145,7 @@ package final class PartitionLoader {
             for index in found {
                 // The others may have left its records to a bucket, which this broker has not checked yet.
                 let isRedundant =
-                    !config.log.evictsUploadedRecords
+                    !config.log.evictsUploadedRecords && config.log.tiering?.downloads != true
                     && wasMovedCleanly(TopicIDPartition(topic: topic, partition: id.partition), state)
                     && (try? directories[index].directory?.topicID(of: id)) == topic
                 if isRedundant {

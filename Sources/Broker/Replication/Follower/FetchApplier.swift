@@ -54,7 +54,8 @@ final class FetchApplier {
             {
                 return skipUploaded(replica, session, leaderStart: part.logStartOffset)
             }
-            partition.tier.noteLeaderStart(part.logStartOffset)
+            partition.tier.noteLeaderStart(
+                part.logStartOffset, isChecked: part.error == .none && partition.logEnd > part.logStartOffset)
         }
         switch part.error {
         case .none: break

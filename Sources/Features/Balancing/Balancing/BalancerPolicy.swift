@@ -68,7 +68,7 @@ package struct BalancerPolicy: Sendable {
     package func awaitsBucket(_ partition: ClusterModel.Partition) -> Bool {
         guard let topic = image.topic(named: partition.name.topic) else { return false }
         let key = TopicIDPartition(topic: topic.id, partition: partition.name.partition)
-        if isStoreLost, partition.replicas.count > 1, image.remote[key]?.manifest?.isBackup == false {
+        if isStoreLost, image.remote[key]?.manifest?.isBackup == false {
             return true
         }
         return image.remote.reupload(of: key) != nil

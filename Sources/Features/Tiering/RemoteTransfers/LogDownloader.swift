@@ -2,6 +2,7 @@ import BrokerRuntime
 import CommitLog
 import Metadata
 package import Partitions
+import Ports
 import RemoteLog
 import RemoteReads
 package import Replicas
@@ -74,6 +75,10 @@ package final class LogDownloader {
                 if isListed(job) { current[partition.key] = nil }
                 continue
             }
+            if job.download == nil, let error = doubt(aboutStoreFor: job, log) {
+                retry(job, after: error)
+                continue
+            }
             if job.download?.source != log {
                 job.download = (
                     log, LogDownload(partition, epoch: job.epoch, from: log, now: loop.turn.now.timestamp)
@@ -91,6 +96,14 @@ package final class LogDownloader {
                 startDownloads()
             }
         }
+    }
+
+    /// A download may replace the local records. A bucket without the marker may have lost them, and still have a manifest.
+    private func doubt(aboutStoreFor job: Job, _ log: RemoteLogState) -> RemoteError? {
+        guard log.manifest?.isBackup == false, job.partition.reader?.byteCount ?? 0 > 0 else { return nil }
+        let counters = loop.remote.storage.counters
+        if let error = counters.storeError, error.reason == .notFound { return .store(error) }
+        return counters.hasCheckedStore || job.failures > 0 ? nil : .pending
     }
 
     private func finish(_ job: Job) {

@@ -137,7 +137,13 @@ package final class StoreMonitor {
     }
 
     private func record(_ error: ObjectError?) -> ObjectError? {
-        loop.remote.storage.count { ($0.storeError, $0.hasCheckedStore) = (error, true) }
+        loop.remote.storage.count {
+            $0.hasCheckedStore = true
+            // An outage does not show that a lost bucket is back.
+            if error?.reason != .unavailable || $0.storeError?.mayMeanLostBucket != true {
+                $0.storeError = error
+            }
+        }
         if let error, error.reason == .notFound, errorLine.occurred(at: loop.now) != nil {
             loop.log(
                 .error,

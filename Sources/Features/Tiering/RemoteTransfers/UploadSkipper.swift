@@ -112,9 +112,16 @@ package final class UploadSkipper: RecordSkipper {
         }
         let deadline = loop.now.adding(milliseconds: Self.waitMaxMs)
         var loss: RemoteError?
+        // After an unclean election, the truncation saves them.
+        let dropsRecords =
+            partition.reader.map {
+                ($0.endOffset < leaderStart
+                    || isUnverified && recordsBeforeElection(in: partition)?.isUnclean != true)
+                    && $0.endOffset > max($0.startOffset, partition.tier.logStart)
+            } ?? false
         loop.timers.schedule(at: deadline) { [unowned self] in
             // By now a broker that has just started knows whether the whole bucket is missing.
-            guard loss != nil, partition.tier.state.holdsEviction else {
+            guard dropsRecords, loss != nil || storeLoss != nil, partition.tier.state.holdsEviction else {
                 return finish(.failure(loss ?? .pending))
             }
             if failureLine.occurred(at: loop.now) != nil {
@@ -129,9 +136,7 @@ package final class UploadSkipper: RecordSkipper {
             // In an outage the follower goes on: new records have no copy in the bucket, and need every replica.
             var error = self.storeLoss
             if case .failure(.store(let cause)) = result, cause.mayMeanLostBucket { error = cause }
-            guard let error, let reader = partition.reader, reader.endOffset < leaderStart || isUnverified,
-                reader.endOffset > max(reader.startOffset, partition.tier.logStart)
-            else { return finish(result) }
+            guard let error, dropsRecords else { return finish(result) }
             loss = .store(error)
         }
     }

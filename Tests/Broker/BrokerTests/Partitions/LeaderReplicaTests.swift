@@ -37,6 +37,15 @@ struct LeaderReplicaTests {
         #expect(leader.step(report(500, by: 3)) == [proposal(3)])
     }
 
+    @Test(arguments: [false, true])
+    func `below the minimum ISR, a slow replica joins after five seconds unless it is new`(isNew: Bool) {
+        var leader = leader(isr: [], inSyncMin: 2)
+        leader.filling = isNew ? [3] : []
+        #expect(leader.step(.appended(endOffset: 500)) == [])
+        #expect(leader.step(report(10, by: 3)) == [])
+        #expect(leader.step(report(20, by: 3, at: 5000)) == (isNew ? [] : [proposal(3)]))
+    }
+
     @Test func `with write caching a record is committed when it is appended`() {
         var leader = LeaderReplica(endOffset: 10, durableOffset: 0, highWatermark: 0, writeCaching: true)
         #expect(leader.step(.appended(endOffset: 15)) == [.advanceHighWatermark(to: 15)])
