@@ -262,11 +262,12 @@ extension Log {
     package func journalDurableEnd(_ end: Offset, into journal: Journal) -> Bool {
         guard isInPlace, end > segments[0].baseOffset else { return false }
         // At position 0, an older release would create the segment if it is missing.
-        let entry = JournalEntry(
-            partition: topicPartition, topicID: topicID, offsets: end..<end,
-            segment: segments[segments.index(for: end + -1)].baseOffset, position: 1, byteCount: 0,
-            isContinuous: true)
-        return journal.append([(entry, 0..<0)], [], waiter: 0) != nil
+        let segment = segments[segments.index(for: end + -1)].baseOffset
+        var append = JournalAppend(to: topicPartition, topicID)
+        append.entries = [
+            .init(offsets: end..<end, segment: segment, position: 1, byteCount: 0, pieces: 0..<0)
+        ]
+        return journal.append(&append, waiter: 0) != nil
     }
 
     package func takeWriteBack() -> (file: FileID, position: Int64, count: Int)? {

@@ -84,8 +84,9 @@ package final class SegmentTail: Sendable {
     package var unwrittenFrom: Int64? { state.withLock { $0.unwritten.first } }
 
     /// Copies the pieces, which have `byteCount` bytes in all.
-    func append(_ pieces: [UnsafeRawBufferPointer], _ range: Range<Int>, byteCount: Int, at position: Int64) {
-        nonisolated(unsafe) let pieces = pieces
+    func append(
+        _ pieces: inout [UnsafeRawBufferPointer], _ range: Range<Int>, byteCount: Int, at position: Int64
+    ) {
         state.withLock { state in
             if state.unwritten.isEmpty { state.unwritten = position..<position }
             invariant(
@@ -93,7 +94,7 @@ package final class SegmentTail: Sendable {
             state.allocate(upTo: position + Int64(byteCount), budget)
             var end = position
             for index in range {
-                let piece = pieces[index]
+                nonisolated(unsafe) let piece = pieces[index]
                 var copied = 0
                 state.forEachPiece(of: end..<end + Int64(piece.count)) { target in
                     target.copyMemory(

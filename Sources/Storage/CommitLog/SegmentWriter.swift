@@ -6,10 +6,7 @@ import Vocabulary
 /// Collects the batches of one append, and stores them with one write or copy for each segment that they touch.
 /// It refers to the caller's bytes until the next `begin`.
 final class SegmentWriter {
-    private let partition: TopicPartition
-    private let topicID: TopicID
-    private var pieces: [UnsafeRawBufferPointer] = []
-    private var written: [(entry: JournalEntry, pieces: Range<Int>)] = []
+    private var written: JournalAppend
     private var staged: [BatchHeader] = []
     /// The log's end before the first staged batch.
     private var stagedFrom: Offset = 0
@@ -19,12 +16,12 @@ final class SegmentWriter {
     private(set) var boundaries: [Boundaries.Recent] = []
 
     init(partition: TopicPartition, topicID: TopicID) {
-        (self.partition, self.topicID) = (partition, topicID)
+        written = JournalAppend(to: partition, topicID)
     }
 
     func begin() {
-        pieces.removeAll(keepingCapacity: true)
-        if !written.isEmpty { written.removeAll(keepingCapacity: true) }
+        written.pieces.removeAll(keepingCapacity: true)
+        if !written.entries.isEmpty { written.entries.removeAll(keepingCapacity: true) }
         if !staged.isEmpty { staged.removeAll(keepingCapacity: staged.count <= 16) }
         boundaries.removeAll(keepingCapacity: boundaries.count <= 128)
         (stagedBytes, writtenBytes) = (0, 0)
@@ -35,13 +32,13 @@ final class SegmentWriter {
             header.sizeInBytes == bytes.count,
             "batch size \(header.sizeInBytes) does not match buffer size \(bytes.count)")
         if staged.isEmpty { stagedFrom = logEnd }
-        if !staged.isEmpty, let last = pieces.last,
+        if !staged.isEmpty, let last = written.pieces.last,
             last.baseAddress?.advanced(by: last.count) == bytes.baseAddress
         {
-            pieces[pieces.count - 1] = UnsafeRawBufferPointer(
+            written.pieces[written.pieces.count - 1] = UnsafeRawBufferPointer(
                 start: last.baseAddress, count: last.count + bytes.count)
         } else {
-            pieces.append(bytes)
+            written.pieces.append(bytes)
         }
         staged.append(header)
         stagedBytes += bytes.count
@@ -56,19 +53,19 @@ final class SegmentWriter {
     {
         if budget == nil { try segment.tail?.flush() }
         guard let end = staged.last?.nextOffset else { return }
-        let range = (written.last?.pieces.upperBound ?? 0)..<pieces.count
+        let range = (written.entries.last?.pieces.upperBound ?? 0)..<written.pieces.count
         if let budget {
             segment.makeTail(in: store, budget).append(
-                pieces, range, byteCount: stagedBytes, at: segment.size)
+                &written.pieces, range, byteCount: stagedBytes, at: segment.size)
         } else {
             try store.disk.write(
-                written.isEmpty ? pieces : Array(pieces[range]), to: segment.log, at: segment.size)
+                written.entries.isEmpty ? written.pieces : Array(written.pieces[range]), to: segment.log,
+                at: segment.size)
         }
-        let entry = JournalEntry(
-            partition: partition, topicID: topicID, offsets: stagedFrom..<Offset(end),
-            segment: segment.baseOffset,
-            position: segment.size, byteCount: stagedBytes, isContinuous: false)
-        written.append((entry, range))
+        written.entries.append(
+            .init(
+                offsets: stagedFrom..<Offset(end), segment: segment.baseOffset, position: segment.size,
+                byteCount: stagedBytes, pieces: range))
         for index in staged.indices {
             let header = staged[index]
             segment.note(header, at: segment.size, interval: indexInterval)
@@ -82,8 +79,8 @@ final class SegmentWriter {
     }
 
     func append(to journal: Journal, isContinuous: Bool, waiter: UInt64) -> UInt64? {
-        for index in written.indices { written[index].entry.isContinuous = isContinuous }
-        defer { written.removeAll(keepingCapacity: true) }
-        return journal.append(written, pieces, waiter: waiter)
+        written.isContinuous = isContinuous
+        defer { written.entries.removeAll(keepingCapacity: true) }
+        return journal.append(&written, waiter: waiter)
     }
 }

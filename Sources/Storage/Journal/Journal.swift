@@ -201,13 +201,11 @@ package final class Journal: Sendable {
     ///
     /// To be called in the order in which they are appended to their partition. The caller must call `nextWrite` afterwards.
     /// - Parameters:
-    ///   - pieces: the entries' bytes, one entry's behind the other's; copied.
+    ///   - append: is copied, and `inout` only to avoid retains.
     ///   - waiter: a bit of whoever wants to be told when it is durable.
     /// - Returns: the number of that write; nil where there is no room, or too little for so much.
-    package func append(
-        _ entries: [(entry: JournalEntry, pieces: Range<Int>)], _ pieces: [UnsafeRawBufferPointer], waiter: UInt64
-    ) -> UInt64? {
-        let more = entries.reduce(0) { $0 + JournalFormat.byteCount(of: $1.entry) }
+    package func append(_ append: inout JournalAppend, waiter: UInt64) -> UInt64? {
+        let (more, entries) = (JournalFormat.byteCount(of: &append), append.entries.indices)
         nonisolated(unsafe) var space = UnsafeMutableRawBufferPointer(start: nil, count: 0)
         let reserved = update { state -> (buffer: JournalBuffer, number: UInt64)? in
             if state.isAbandoned { return nil }
@@ -224,8 +222,8 @@ package final class Journal: Sendable {
             return (state.filling, state.number)
         }
         guard let reserved else { return nil }
-        for index in entries.indices {
-            let count = JournalFormat.put(entries[index].entry, pieces, entries[index].pieces, into: space)
+        for index in entries {
+            let count = JournalFormat.put(entry: index, of: &append, into: space)
             space = UnsafeMutableRawBufferPointer(rebasing: space[count...])
         }
         reserved.buffer.endReservation()

@@ -106,39 +106,37 @@ enum JournalFormat {
 
     // MARK: - Entries
 
-    static func byteCount(of entry: JournalEntry) -> Int { entryHeaderBytes + entry.partition.topic.utf8.count + entry.byteCount }
+    static func byteCount(of append: inout JournalAppend) -> Int {
+        let overhead = entryHeaderBytes + append.topic.utf8.count
+        return append.entries.reduce(0) { $0 + overhead + $1.byteCount }
+    }
 
     /// Writes an entry with its batches.
     /// - Returns: the number of bytes written.
-    @inline(__always)
-    static func put(_ entry: JournalEntry, _ pieces: [UnsafeRawBufferPointer], _ range: Range<Int>, into out: UnsafeMutableRawBufferPointer) -> Int {
-        let (expected, byteCount) = (entry.byteCount, range.reduce(0) { $0 + pieces[$1].count })
+    @inline(never)
+    static func put(entry index: Int, of append: inout JournalAppend, into out: UnsafeMutableRawBufferPointer) -> Int {
+        let entry = append.entries[index]
+        let (expected, byteCount) = (entry.byteCount, entry.pieces.reduce(0) { $0 + append.pieces[$1].count })
         invariant(byteCount == expected, "journal entry size mismatch: expected \(expected) bytes, got \(byteCount)")
-        var at = put(entry, into: out)
-        for index in range {
-            UnsafeMutableRawBufferPointer(rebasing: out[at..<at + pieces[index].count]).copyMemory(from: pieces[index])
-            at += pieces[index].count
-        }
-        return at
-    }
-
-    /// - Returns: how many bytes it took; the batches follow.
-    @inline(__always)
-    static func put(_ entry: JournalEntry, into out: UnsafeMutableRawBufferPointer) -> Int {
-        out.put(entry.topicID, at: 0)
-        out.put(UInt32(bitPattern: entry.partition.partition), at: 16)
-        out.put(UInt16(entry.partition.topic.utf8.count), at: 20)
-        out.put(UInt16(entry.isContinuous ? 1 : 0), at: 22)
+        out.put(append.topicID, at: 0)
+        out.put(UInt32(bitPattern: append.partition), at: 16)
+        out.put(UInt16(append.topic.utf8.count), at: 20)
+        out.put(UInt16(append.isContinuous ? 1 : 0), at: 22)
         out.put(UInt64(bitPattern: entry.offsets.lowerBound.value), at: 24)
         out.put(UInt64(bitPattern: entry.offsets.upperBound.value), at: 32)
         out.put(UInt64(bitPattern: entry.segment.value), at: 40)
         out.put(UInt64(bitPattern: entry.position), at: 48)
         out.put(UInt64(entry.byteCount), at: 56)
-        var topic = entry.partition.topic
-        return topic.withUTF8 { name in
+        var at = append.topic.withUTF8 { name in
             UnsafeMutableRawBufferPointer(rebasing: out[entryHeaderBytes...]).copyMemory(from: UnsafeRawBufferPointer(name))
             return entryHeaderBytes + name.count
         }
+        for index in entry.pieces {
+            let piece = append.pieces[index]
+            UnsafeMutableRawBufferPointer(rebasing: out[at..<at + piece.count]).copyMemory(from: piece)
+            at += piece.count
+        }
+        return at
     }
 
     /// The entry at `at`, which moves to its batches; nil when there is none that is whole.

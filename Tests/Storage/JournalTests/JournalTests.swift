@@ -21,11 +21,12 @@ private struct Bench {
     func append(_ offset: Int64, bytes count: Int = 100, partition: Int32 = 0, waiter: UInt64 = 1) -> UInt64? {
         let bytes = [UInt8](repeating: UInt8(truncatingIfNeeded: offset), count: count)
         return bytes.withUnsafeBytes { raw in
-            let entry = JournalEntry(
-                partition: TopicPartition(topic: "orders", partition: partition), topicID: TopicID(high: 1, low: 2),
-                offsets: Offset(offset)..<Offset(offset + 1), segment: 0, position: offset * Int64(count), byteCount: count,
-                isContinuous: true)
-            return journal.append([(entry, 0..<1)], [raw], waiter: waiter)
+            var append = JournalAppend(to: TopicPartition(topic: "orders", partition: partition), TopicID(high: 1, low: 2))
+            append.pieces = [raw]
+            append.entries = [
+                .init(offsets: Offset(offset)..<Offset(offset + 1), segment: 0, position: offset * Int64(count), byteCount: count, pieces: 0..<1)
+            ]
+            return journal.append(&append, waiter: waiter)
         }
     }
 

@@ -37,6 +37,8 @@ final class PendingProduce: CommitWaiter {
     var transactionalID: String?
     var topics: [TopicResult] = []
     var results: [PartitionResult] = []
+    /// Appended, but not yet added to the client's traffic.
+    var uncountedBytes: Int = 0
     var throttleMs: Int32 = 0
     /// Tagged by the index in `results`.
     var commitWait: CommitWait = CommitWait()

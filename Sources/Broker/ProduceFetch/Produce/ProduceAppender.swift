@@ -130,8 +130,7 @@ final class ProduceAppender {
             (pending.results[result].baseOffset, pending.results[result].appendTime) = (base, time ?? .none)
             loop.counters.produceBytes += UInt64(item.bytes.count)
             loop.traffic(of: partition).addProduced(item.bytes.count)
-            loop.traffic(ofClient: pending.context.clientID, on: pending.connection).addProduced(
-                item.bytes.count)
+            pending.uncountedBytes += item.bytes.count
             loop.traffic(of: pending.context, on: pending.connection, in: partition)?.addProduced(
                 item.bytes.count)
             loop.counters.produceRecords += UInt64(max(0, item.header.recordCount))
@@ -156,6 +155,9 @@ final class ProduceAppender {
     }
 
     private func finish(_ pending: PendingProduce) {
+        if case let bytes = exchange(&pending.uncountedBytes, with: 0), bytes > 0 {
+            loop.traffic(ofClient: pending.context.clientID, on: pending.connection).addProduced(bytes)
+        }
         guard pending.commitWait.isWaiting else { return responder.respondIfComplete(pending) }
         writer.setTimeout(of: pending, milliseconds: pending.timeoutMs)
     }
