@@ -37,8 +37,9 @@ final class PendingProduce: CommitWaiter {
     var transactionalID: String?
     var topics: [TopicResult] = []
     var results: [PartitionResult] = []
-    /// Appended, but not yet added to the client's traffic.
+    /// Appended, but not yet added to the client's traffic. They belong to one topic, of which that is a partition.
     var uncountedBytes: Int = 0
+    var uncountedIn: Partition?
     var throttleMs: Int32 = 0
     /// Tagged by the index in `results`.
     var commitWait: CommitWait = CommitWait()

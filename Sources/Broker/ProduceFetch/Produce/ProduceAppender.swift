@@ -47,11 +47,11 @@ final class ProduceAppender {
 
     private func appendGroup(_ index: Int, of staging: inout ProduceStaging) {
         staging.groups[index].cut(to: staging.end)
-        let (partition, places) = (staging.groups[index].partition, staging.groups[index].places)
-        if places.isEmpty { return }
+        let (partition, items) = (staging.groups[index].partition, staging.groups[index].places.indices)
+        if items.isEmpty { return }
         // Only now is it known which earlier batches of the burst were rejected.
         if responder.hasRejectedBatches {
-            for (item, place) in places.enumerated() {
+            for (item, place) in staging.groups[index].places.enumerated() {
                 staging.groups[index].items[item].isBehindRefused = responder.followsRejectedBatch(
                     staging.pendings[place.pending], place.result)
             }
@@ -60,15 +60,16 @@ final class ProduceAppender {
         let direct = writer.appendOnLoop(
             &staging.groups[index].items, to: partition, awaitsCommit: awaitsCommit)
         guard let appended = direct ?? refusalToQueue(for: partition) else {
-            let batches = zip(staging.groups[index].items, places).map {
+            let batches = zip(staging.groups[index].items, staging.groups[index].places).map {
                 WaitingBatch($0, staging.pendings[$1.pending], $1.result)
             }
             // A failure closes the connection, so its later requests wait for the outcome.
             if let last = batches.last?.pending, last.acks == 0, last.mayFail { last.connection.beginAlone() }
             return unqueued.append((partition, batches))
         }
-        for item in places.indices {
-            let (place, pending) = (places[item], staging.pendings[places[item].pending])
+        for item in items {
+            let place = staging.groups[index].places[item]
+            let pending = staging.pendings[place.pending]
             record(staging.groups[index].items[item], appended, on: partition, in: pending, place.result)
             // The failure closes the connection, so its later requests must have no effect.
             if appended.failure != nil, pending.acks == 0 {
@@ -130,9 +131,11 @@ final class ProduceAppender {
             (pending.results[result].baseOffset, pending.results[result].appendTime) = (base, time ?? .none)
             loop.counters.produceBytes += UInt64(item.bytes.count)
             loop.traffic(of: partition).addProduced(item.bytes.count)
+            if pending.uncountedIn?.topicID != partition.topicID {
+                countTraffic(of: pending)
+                pending.uncountedIn = partition
+            }
             pending.uncountedBytes += item.bytes.count
-            loop.traffic(of: pending.context, on: pending.connection, in: partition)?.addProduced(
-                item.bytes.count)
             loop.counters.produceRecords += UInt64(max(0, item.header.recordCount))
         case .duplicate(let base, let time):
             pending.results[result].baseOffset = base
@@ -154,10 +157,15 @@ final class ProduceAppender {
         }
     }
 
+    private func countTraffic(of pending: PendingProduce) {
+        guard let partition = pending.uncountedIn.take() else { return }
+        let bytes = exchange(&pending.uncountedBytes, with: 0)
+        loop.traffic(ofClient: pending.context.clientID, on: pending.connection).addProduced(bytes)
+        loop.traffic(of: pending.context, on: pending.connection, in: partition)?.addProduced(bytes)
+    }
+
     private func finish(_ pending: PendingProduce) {
-        if case let bytes = exchange(&pending.uncountedBytes, with: 0), bytes > 0 {
-            loop.traffic(ofClient: pending.context.clientID, on: pending.connection).addProduced(bytes)
-        }
+        countTraffic(of: pending)
         guard pending.commitWait.isWaiting else { return responder.respondIfComplete(pending) }
         writer.setTimeout(of: pending, milliseconds: pending.timeoutMs)
     }

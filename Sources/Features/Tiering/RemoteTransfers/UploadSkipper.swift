@@ -136,7 +136,8 @@ package final class UploadSkipper: RecordSkipper {
             // In an outage the follower goes on: new records have no copy in the bucket, and need every replica.
             var error = self.storeLoss
             if case .failure(.store(let cause)) = result, cause.mayMeanLostBucket { error = cause }
-            guard let error, dropsRecords else { return finish(result) }
+            guard let error else { return finish(result) }
+            guard dropsRecords else { return finish(isUnverified ? .failure(.store(error)) : result) }
             loss = .store(error)
         }
     }
