@@ -101,7 +101,7 @@ package struct LeaderReplica: Sendable {
         var standing = Standing.out {
             didSet {
                 if standing != .out { pace.reset() }
-                if standing == .inSync { (backlogDeadline, isBacklogOverdue) = (.distantFuture, false) }
+                if standing == .inSync { restartBacklogWait() }
                 if oldValue == .inSync { hasAdvanced = false }
             }
         }
@@ -119,6 +119,8 @@ package struct LeaderReplica: Sendable {
         var progressedAt: Instant?
         /// Since when it is known to lack records that end there.
         var behind: (since: Instant, end: Offset)?
+
+        mutating func restartBacklogWait() { (backlogDeadline, isBacklogOverdue) = (.distantFuture, false) }
     }
 
     package private(set) var highWatermark: Offset
@@ -132,6 +134,8 @@ package struct LeaderReplica: Sendable {
     private var inSyncLimit = Int.max
     /// The replicas that a reassignment adds, until they are in sync.
     var filling: [BrokerID] = []
+    /// A reassignment removes this replica.
+    var isLeaving = false
     private var followers: [Follower] = []  // Sorted by id, so that effects come in one order.
     /// Since when `checked` has seen uncommitted records at this high watermark.
     private var waitingSince: Instant?
@@ -223,6 +227,7 @@ package struct LeaderReplica: Sendable {
     private mutating func reported(by id: BrokerID, _ report: FollowerReport, at now: Instant) -> Effects {
         guard let i = followers.firstIndex(where: { $0.id == id }) else { return [] }  // Moved away.
         if report.end != followers[i].report.end || followers[i].progressedAt == nil { followers[i].progressedAt = now }
+        if report.brokerEpoch != followers[i].report.brokerEpoch { followers[i].restartBacklogWait() }
         let before = position(of: followers[i])
         followers[i].report = report
         let reached = position(of: followers[i])
@@ -234,7 +239,7 @@ package struct LeaderReplica: Sendable {
         } else {
             followers[i].pace.reset()
         }
-        if followers[i].standing == .out, reached >= highWatermark, lacksUncommittedBacklog(followers[i]), !filling.contains(id) {
+        if followers[i].standing == .out, reached >= highWatermark, lacksUncommittedBacklog(followers[i]), !mayEndMove(id) {
             followers[i].backlogDeadline = min(followers[i].backlogDeadline, now.adding(milliseconds: Self.backlogWaitMs))
             followers[i].isBacklogOverdue = now >= followers[i].backlogDeadline
         }
@@ -249,11 +254,15 @@ package struct LeaderReplica: Sendable {
             && follower.report.start >= startOffset && isAdmissible(follower) && !lacksUncommittedBacklog(follower)
     }
 
-    /// Below the minimum ISR the high watermark stands while acks=1 writes go on. A replica that joined there and then led would delete them all.
-    /// One that returns is held back only briefly, because it may be slow or throttled, and nothing commits without it.
+    /// The high watermark can stand while acks=1 writes go on. A replica that joined there and then led would delete them all.
+    /// Unless it may end a move, it is held back only briefly: it may be slow or throttled, and nothing commits without it.
     private func lacksUncommittedBacklog(_ follower: Follower) -> Bool {
-        inSyncCount < requiredInSync(inSyncMin) && isLagging(follower) && !follower.pace.isAwaited && !follower.isBacklogOverdue
+        guard isLagging(follower), !follower.pace.isAwaited else { return false }
+        let isBelowMinimum = inSyncCount < requiredInSync(inSyncMin)
+        return mayEndMove(follower.id) ? isBelowMinimum || areCommitsStalled : isBelowMinimum && !follower.isBacklogOverdue
     }
+
+    private func mayEndMove(_ id: BrokerID) -> Bool { filling.isEmpty ? isLeaving : filling.contains(id) }
 
     /// An ISR that is too small takes a slow replica rather than none.
     private func isAdmissible(_ follower: Follower) -> Bool {

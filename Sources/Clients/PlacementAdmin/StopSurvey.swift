@@ -11,24 +11,26 @@ package struct StopSurvey {
     package init(_ session: any SurveyConnection, acceptsUnavoidable: Bool) throws {
         let start: Instant = session.currentTime
         // First, so that the survey shows the result of a move that ends in between.
-        let moves = try Self.moves(session)
+        let request = AdminRequests.listReassignments()
+        let results = try session.callEach(request, to: [.any], withinMs: StatusSurvey.quorumMs)
+        var listed = try? results[0].get()
         let survey = try StatusSurvey(session, for: .stop)
         var facts = survey.facts
         if facts.quorum != nil {
+            if listed == nil, !facts.isQuorumOnly { listed = try session.call(request, to: .any) }
             facts.quorum = try StopCheck.quorum(confirmedSince: start, through: session) {
                 try session.describeQuorum(withinMs: StatusSurvey.quorumMs)?.partition
             }
         }
-        check = StopCheck(facts, moves: moves, acceptsUnavoidable: acceptsUnavoidable)
+        check = StopCheck(facts, moves: Self.moves(in: listed), acceptsUnavoidable: acceptsUnavoidable)
         hiddenTopics = survey.hiddenTopics
     }
 
-    /// Empty if the broker refuses or stalls, which the survey then finds too.
-    private static func moves(_ session: any SurveyConnection) throws -> [TopicPartition: StopCheck.Move] {
+    private static func moves(in response: ListPartitionReassignmentsResponse?) -> [TopicPartition: StopCheck
+        .Move]
+    {
         var moves: [TopicPartition: StopCheck.Move] = [:]
-        let results = try session.callEach(
-            AdminRequests.listReassignments(), to: [.any], withinMs: StatusSurvey.quorumMs)
-        for topic in (try? results[0].get())?.topics ?? [] {
+        for topic in response?.topics ?? [] {
             for move in topic.partitions {
                 moves[TopicPartition(topic: topic.name, partition: move.partitionIndex)] =
                     (move.replicas.filter { !move.removingReplicas.contains($0) }, move.addingReplicas)

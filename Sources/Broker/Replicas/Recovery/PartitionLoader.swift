@@ -143,10 +143,8 @@ package final class PartitionLoader {
     ) -> LogOpenJob {
         guard state.replicas.contains(loop.nodeID) else {
             for index in found {
-                // The others may have left its records to a bucket, which this broker has not checked yet.
                 let isRedundant =
-                    !config.log.evictsUploadedRecords && config.log.tiering?.downloads != true
-                    && wasMovedCleanly(TopicIDPartition(topic: topic, partition: id.partition), state)
+                    wasMovedCleanly(TopicIDPartition(topic: topic, partition: id.partition), state)
                     && (try? directories[index].directory?.topicID(of: id)) == topic
                 if isRedundant {
                     loop.log(
@@ -218,6 +216,8 @@ package final class PartitionLoader {
             && state.isr.count == state.replicas.count && state.isr.count > 1 && state.uncleanEpoch == nil
             && state.unverifiedEpoch == nil && !mayHaveLostRecords.contains(key)
             && loop.image.remote.reupload(of: key) == nil
+            // They may have left some to a bucket, which this broker has not checked yet.
+            && loop.image.remote[key]?.manifest?.isBackup != false
     }
 
     /// Every replica was reported lost before this start. What is left here is then opened, so that it can be elected.

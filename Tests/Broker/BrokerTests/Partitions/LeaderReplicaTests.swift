@@ -37,13 +37,22 @@ struct LeaderReplicaTests {
         #expect(leader.step(report(500, by: 3)) == [proposal(3)])
     }
 
-    @Test(arguments: [false, true])
-    func `below the minimum ISR, a slow replica joins after five seconds unless it is new`(isNew: Bool) {
+    @Test(arguments: [false, true], [false, true])
+    func `below the minimum ISR, a slow replica joins after five seconds unless that ends a move`(isNew: Bool, isLeaving: Bool) {
         var leader = leader(isr: [], inSyncMin: 2)
-        leader.filling = isNew ? [3] : []
+        (leader.filling, leader.isLeaving) = (isNew ? [3] : [], isLeaving)
         #expect(leader.step(.appended(endOffset: 500)) == [])
         #expect(leader.step(report(10, by: 3)) == [])
-        #expect(leader.step(report(20, by: 3, at: 5000)) == (isNew ? [] : [proposal(3)]))
+        #expect(leader.step(report(20, by: 3, at: 5000)) == (isNew || isLeaving ? [] : [proposal(3)]))
+    }
+
+    @Test func `a new replica does not join at a high watermark that a stalled member holds back`() {
+        var leader = leader(isr: [2], inSyncMin: 2)
+        leader.filling = [3]
+        _ = leader.step(.appended(endOffset: 500))
+        for time: Int64 in [0, 1000] { _ = leader.step(.checked(at: now.adding(milliseconds: time), stalled: [])) }
+        #expect(leader.step(report(10, by: 3, at: 1000)) == [])
+        #expect(leader.step(report(500, by: 3, at: 1001)) == [proposal(2, 3)])
     }
 
     @Test func `with write caching a record is committed when it is appended`() {

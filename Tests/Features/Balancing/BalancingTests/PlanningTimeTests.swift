@@ -14,6 +14,14 @@ struct PlanningTimeTests {
         print(
             "\(model.brokers.count) brokers, \(model.partitions.count) partitions:",
             "\(plan.moves.count) moves in \(ContinuousClock.now - start)")
-        #expect(!plan.moves.isEmpty && plan.unmet.isEmpty)
+        // One new broker's disk is too small for its share of each topic.
+        #expect(plan.unmet.allSatisfy { $0.goal == .topicSpread })
+        let (result, ideal) = (model.after(plan), model.idealBytes)
+        let excess = ideal.map { Double(result.bytes(on: $0.key)) / Double($0.value) }.max()!
+        let necessary = ideal.reduce(0) { $0 + max(0, $1.value - model.bytes(on: $1.key)) }
+        let copied = Double(plan.bytes) / Double(necessary)
+        print("fullest broker / its ideal: \(excess); copied / necessary bytes: \(copied)")
+        #expect(excess <= 1.1 && copied <= 1.3)
+        #expect(result.plan().moves.count == 0)
     }
 }
