@@ -59,6 +59,12 @@ final class BalanceCommands {
         cluster.require("a throttle can be removed") {
             release { !$0.runsInCluster } ? nil : cluster.standing
         }
+        // After a blackout, no broker knows the metadata version yet.
+        if hasSetMode, cluster.newestImage?.lastOffset ?? -1 < 0 {
+            cluster.require("a broker starts") {
+                cluster.newestImage?.lastOffset ?? -1 < 0 ? cluster.standing : nil
+            }
+        }
         if hasSetMode, cluster.newestImage?.metadataVersion ?? .initial >= .balancing {
             cluster.require("the balancer can be turned off") { setMode("off") ? nil : cluster.standing }
         }
