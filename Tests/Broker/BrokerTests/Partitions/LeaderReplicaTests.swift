@@ -49,6 +49,7 @@ struct LeaderReplicaTests {
     @Test func `a new replica does not join at a high watermark that a stalled member holds back`() {
         var leader = leader(isr: [2], inSyncMin: 2)
         leader.filling = [3]
+        _ = leader.step(report(10, by: 2))
         _ = leader.step(.appended(endOffset: 500))
         for time: Int64 in [0, 1000] { _ = leader.step(.checked(at: now.adding(milliseconds: time), stalled: [])) }
         #expect(leader.step(report(10, by: 3, at: 1000)) == [])
