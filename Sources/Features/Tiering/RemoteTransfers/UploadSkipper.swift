@@ -133,7 +133,7 @@ package final class UploadSkipper: RecordSkipper {
             completion.take()?(nil)
         }
         read(partition, from: leaderStart, until: deadline) { result in
-            // In an outage the follower goes on: new records have no copy in the bucket, and need every replica.
+            // In an outage the follower continues: new records are not in the bucket, and need every replica.
             var error = self.storeLoss
             if case .failure(.store(let cause)) = result, cause.mayMeanLostBucket { error = cause }
             guard let error else { return finish(result) }
