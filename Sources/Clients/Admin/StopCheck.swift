@@ -32,16 +32,23 @@ package struct StopCheck {
             .union(facts.fenced + faulty).union(facts.unreachable.keys).union(silent.keys)
     }
 
-    /// Reads the quorum until each member has either responded since `start` or fallen silent. Nothing else shows
-    /// that a controller-only node, or a broker behind a shared address, has stopped a moment ago.
-    package static func quorum(
-        confirmedSince start: Instant, through connection: any AdminConnection,
-        _ read: () throws -> DescribeQuorumResponse.PartitionData?
+    /// Reads the quorum until each member has either responded again or fallen silent. Nothing else shows that a
+    /// controller-only node, or a broker behind a shared address, has stopped a moment ago.
+    package static func confirmedQuorum(
+        through connection: any AdminConnection, _ read: () throws -> DescribeQuorumResponse.PartitionData?
     ) throws -> DescribeQuorumResponse.PartitionData? {
+        // A leader's first response proves nothing: it may only now have read a dead member's last message, and its
+        // election counts as contact with every voter.
+        var first: (epoch: Int32, receivedAt: Instant)?
         while true {
-            let elapsedMs = connection.currentTime.milliseconds(since: start)
+            let sentAt: Instant = connection.currentTime
             guard let quorum = try read() else { return nil }
-            if silenceMs(in: quorum).allSatisfy({ $1 <= elapsedMs || $1 > silentMaxMs }) { return quorum }
+            if let first, first.epoch == quorum.leaderEpoch {
+                let elapsedMs: Int64 = sentAt.milliseconds(since: first.receivedAt)
+                if silenceMs(in: quorum).allSatisfy({ $1 < elapsedMs || $1 > silentMaxMs }) { return quorum }
+            } else {
+                first = (quorum.leaderEpoch, connection.currentTime)
+            }
             try connection.prepareRetry()
         }
     }

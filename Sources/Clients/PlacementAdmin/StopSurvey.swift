@@ -9,7 +9,6 @@ package struct StopSurvey {
     private let hiddenTopics: Set<String>
 
     package init(_ session: any SurveyConnection, acceptsUnavoidable: Bool) throws {
-        let start: Instant = session.currentTime
         // First, so that the survey shows the result of a move that ends in between.
         let request = AdminRequests.listReassignments()
         let results = try session.callEach(request, to: [.any], withinMs: StatusSurvey.quorumMs)
@@ -18,7 +17,7 @@ package struct StopSurvey {
         var facts = survey.facts
         if facts.quorum != nil {
             if listed == nil, !facts.isQuorumOnly { listed = try session.call(request, to: .any) }
-            facts.quorum = try StopCheck.quorum(confirmedSince: start, through: session) {
+            facts.quorum = try StopCheck.confirmedQuorum(through: session) {
                 try session.describeQuorum(withinMs: StatusSurvey.quorumMs)?.partition
             }
         }

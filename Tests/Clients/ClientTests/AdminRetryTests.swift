@@ -46,6 +46,22 @@ struct AdminRetryTests {
                 == result.rawValue)
     }
 
+    @Test(arguments: [(false, Int64(100)), (true, 2100)])
+    func `a voter counts for can-stop only once it has responded again`(isDead: Bool, decidedAtMs: Int64) throws {
+        let connection = ScriptedConnection()
+        let quorum = try StopCheck.confirmedQuorum(through: connection) {
+            let now = connection.currentTime.milliseconds(since: Instant(nanoseconds: 0))
+            var quorum = DescribeQuorumResponse.PartitionData()
+            quorum.currentVoters = [(Int32(1), now), (2, isDead ? 0 : now)].map { id, heard in
+                var voter = DescribeQuorumResponse.ReplicaState(replicaId: id, logEndOffset: 0)
+                voter.lastFetchTimestamp = heard
+                return voter
+            }
+            return quorum
+        }
+        #expect(quorum?.currentVoters[0].lastFetchTimestamp == decidedAtMs)
+    }
+
     @Test func `a request follows its coordinator`() throws {
         var (first, second, moved) = (
             FindCoordinatorResponse(), FindCoordinatorResponse(), HeartbeatResponse()

@@ -28,11 +28,13 @@ package final class VoterChanges: ControllerPart {
     func describe() -> QuorumDescription {
         var voters: [QuorumDescription.Replica] = []
         var observers: [QuorumDescription.Replica] = []
-        for replica in replica.raft.replicas {
+        for member in replica.raft.replicas {
+            // Clients take the leader's entry as the present. Raft only knows the time of its last event.
+            let isLeader: Bool = member.key == replica.me
             let described = QuorumDescription.Replica(
-                key: replica.key, logEnd: replica.logEnd, lastHeard: wallClock(replica.lastHeard),
-                lastCaughtUp: wallClock(replica.lastCaughtUp))
-            if replica.isVoter { voters.append(described) } else { observers.append(described) }
+                key: member.key, logEnd: member.logEnd, lastHeard: wallClock(isLeader ? now : member.lastHeard),
+                lastCaughtUp: wallClock(isLeader ? now : member.lastCaughtUp))
+            if member.isVoter { voters.append(described) } else { observers.append(described) }
         }
         return QuorumDescription(
             leader: replica.me.id, term: replica.raft.term, highWatermark: replica.raft.committed,

@@ -18,9 +18,8 @@ struct StopEndpoint {
             throw APIError.invalid("nodes must be a comma-separated list of node ids.")
         }
         let (ids, own) = (Set(parsed), call.host.broker.config.nodeID.value)
-        let start: Instant = call.admin.currentTime
         var facts = try ClusterReport(call, includesBalance: false).facts
-        facts.quorum = try StopCheck.quorum(confirmedSince: start, through: call.admin) {
+        facts.quorum = try StopCheck.confirmedQuorum(through: call.admin) {
             let pending = call.kafka.send(
                 AdminRequests.describeQuorum(), timeoutMs: KafkaSession.detailTimeoutMs)
             return ClusterReport.quorum(in: try pending.responseInTime())
