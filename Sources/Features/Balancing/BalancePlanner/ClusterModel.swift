@@ -38,6 +38,7 @@ package struct ClusterModel: Sendable {
         private var directories: [Int] = []
         /// The brokers that a reassignment in progress removes.
         package var removing: [BrokerID] = []
+        package var outOfSync: [BrokerID] = []
         package var bytes: Int64
         package var bytesPerSecond: Int64 = 0
         package var isMoving: Bool = false

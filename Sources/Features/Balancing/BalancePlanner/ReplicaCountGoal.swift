@@ -33,12 +33,14 @@ struct ReplicaCountGoal: Goal {
 
     private func shrink(_ index: Int, to factor: Int) {
         let partition = layout.partitions[index]
-        // The preferred leader goes only if its broker is stopped or cordoned.
+        let outOfSync: [BrokerID] = layout.model.partitions[index].outOfSync
+        // The preferred leader goes only if it is out of sync, or its broker is stopped or cordoned.
         func dispensability(_ replica: Int) -> (Int, Int, Int, Int64, Int) {
             let node = layout.replicas[replica].node
-            let state =
-                !layout.nodes[node].isRunning
-                ? 3 : !layout.nodes[node].accepts ? 2 : replica == partition.leader ? 0 : 1
+            let broker = layout.nodes[node]
+            let state: Int =
+                !broker.isRunning
+                ? 4 : outOfSync.contains(broker.id) ? 3 : !broker.accepts ? 2 : replica == partition.leader ? 0 : 1
             return (
                 state, layout.rackMates(of: replica, on: node), layout.count(of: partition.topic, on: node),
                 layout.nodes[node].load, node

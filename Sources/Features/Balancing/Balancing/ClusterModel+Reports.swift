@@ -18,6 +18,7 @@ extension ClusterModel {
                     TopicPartition(topic: topic.name, partition: Int32(index)), replicas: state.targetReplicas
                 )
                 partition.isMoving = state.isMoving
+                partition.outOfSync = partition.replicas.filter { !state.isr.contains($0) }
                 (partition.removing, partition.hasLeader, partition.isPinned) = (
                     state.removing, state.leader != .none, isPinned
                 )

@@ -57,6 +57,7 @@ struct ClusterSurvey {
                     name, replicas: moving[name]?.target ?? described.replicaNodes.map { BrokerID($0) })
                 (partition.isMoving, partition.removing) = (moving[name] != nil, moving[name]?.removing ?? [])
                 partition.hasLeader = described.leaderId >= 0
+                partition.outOfSync = partition.replicas.filter { !described.isrNodes.contains($0.value) }
                 return partition
             }
         }

@@ -131,6 +131,14 @@ struct PlannerTests {
         for id: Int32 in 1...5 { #expect(abs(planned.count { $0.contains(BrokerID(id)) } - 4 * to) <= 1) }
     }
 
+    @Test(arguments: [BrokerID(1), 2, 3])
+    func `a lower replication factor removes the replica that is out of sync`(id: BrokerID) {
+        var model = ClusterModel(racks: "---", [[1, 2, 3]])
+        model.partitions[0].outOfSync = [id]
+        let kept = model.plan(.replicationFactor(topic: "t", 2)).moves.map { Set($0.to) }
+        #expect(kept == [Set<BrokerID>([1, 2, 3]).subtracting([id])])
+    }
+
     @Test func `a new replication factor respects racks and cordons`() {
         let two = BalanceTask.replicationFactor(topic: "t", 2)
         #expect(
