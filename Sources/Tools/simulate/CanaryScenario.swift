@@ -14,7 +14,7 @@ struct CanaryScenario {
     private var arguments = ["--set", "base=minimal"]
 
     init(_ name: String, table: String, extraArguments: [String]) throws {
-        guard let row = try Self.rows(of: table).first(where: { $0.first == name }), row.count >= 2,
+        guard let row = try WordFile(path: table, option: "--table").rows().first(where: { $0.first == name }), row.count >= 2,
             let seed = UInt64(row[1])
         else { throw ValidationError("\(table) has no row '\(name) SEED SETTINGS'. Add one.") }
         self.name = name
@@ -56,18 +56,5 @@ struct CanaryScenario {
         throw ValidationError(
             "'simulate \(arguments.joined(separator: " "))' ended with "
                 + (signal == 0 ? "exit code \(code)." : "signal \(signal)."))
-    }
-
-    private static func rows(of table: String) throws -> [[String]] {
-        guard let file = fopen(table, "r") else {
-            throw ValidationError(
-                "Cannot read \(table): \(String(cString: strerror(errno))). Give its path with --table.")
-        }
-        defer { fclose(file) }
-        var bytes: [UInt8] = []
-        while let byte = UInt8(exactly: fgetc(file)) { bytes.append(byte) }
-        return String(decoding: bytes, as: UTF8.self).split(separator: "\n").map {
-            $0.split(whereSeparator: \.isWhitespace).map(String.init)
-        }
     }
 }

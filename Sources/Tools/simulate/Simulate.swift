@@ -21,13 +21,21 @@ struct Simulate: ParsableCommand {
               simulate --seeds 1..100 --set liveness=true
               simulate --canary acknowledgesUnsynced
               simulate --seeds 1..100 --canary acknowledgesUnsynced
-              simulate --from 1 --minutes 480
+              simulate --from 1 --minutes 480 --guided pairs.txt
             """)
+
+    private static let guidedSeeds: Int = 2000
 
     @Option(help: "Run one seed.") var seed: UInt64?
     @Option(help: ArgumentHelp("Run seeds A to B, inclusive.", valueName: "A..B")) var seeds: SeedRange?
     @Option(help: "Run consecutive seeds from this one until --minutes have passed.") var from: UInt64?
     @Option(help: "Wall-clock time limit for --from.") var minutes: Int = 60
+    @Option(
+        help: ArgumentHelp(
+            "Of every \(Simulate.guidedSeeds) seeds, run only the one that is most likely to reach pairs that this file lacks, "
+                + "and add those that it reaches. Ends when no pair is missing. Several runs can share the file.",
+            valueName: "file"))
+    var guided: String?
     @Flag(help: "Print the full trace during the run.") var trace = false
     @Flag(help: "Run each seed twice and compare the digests.") var twice = false
     @Flag(help: "Print only failures and the summary.") var quiet = false
@@ -65,7 +73,11 @@ struct Simulate: ParsableCommand {
         try PlantedBugs.plant(plant)
         if let canary { return try prove(canary) }
         var tally = Tally()
-        for seed in try list() { try play(seed, &tally) }
+        if let guided {
+            try playGuided(by: WordFile(path: guided, option: "--guided"), &tally)
+        } else {
+            for seed in try list() { try play(seed, &tally) }
+        }
         if tally.compaction != CompactionCoverage() { print("compacted topics: \(tally.compaction)") }
         if tally.shares != ShareCoverage() { print("share groups: \(tally.shares)") }
         if tally.queueChanges != QueueChangeCoverage() { print("changes to queues: \(tally.queueChanges)") }
@@ -118,6 +130,23 @@ struct Simulate: ParsableCommand {
         throw ValidationError("Specify exactly one of --seed, --seeds and --from.")
     }
 
+    private func playGuided(by file: WordFile, _ tally: inout Tally) throws {
+        var guide = SeedGuide()
+        let seeds: AnyIterator<UInt64> = try Self.iterator(of: list())
+        try file.append([])
+        while true {
+            guide.markReached(Set(try file.rows().joined()))
+            let candidates: [UInt64] = (0..<Self.guidedSeeds).compactMap { _ in seeds.next() }
+            if candidates.isEmpty || guide.missing.isEmpty { break }
+            guard let seed = try guide.choose(among: candidates, options) else { continue }
+            try play(seed, &tally)
+            try file.append(["\(seed)"] + guide.newPairs(in: tally.pairs))
+        }
+        print("\(guide.missing.count) possible pairs not reached: \(guide.missing.joined(separator: " "))")
+    }
+
+    private static func iterator(of seeds: some Sequence<UInt64>) -> AnyIterator<UInt64> { AnyIterator(seeds.makeIterator()) }
+
     private func play(_ seed: UInt64, _ tally: inout Tally) throws {
         let result = try once(seed, traced: trace)
         tally.add(result)
@@ -147,7 +176,7 @@ struct Simulate: ParsableCommand {
         fflush(nil)
     }
 
-    private func once(_ seed: UInt64, traced: Bool) throws -> Simulation.Result {
+    private func options(of seed: UInt64) throws -> SimulationOptions {
         var options = SimulationOptions(seed: seed)
         for text in settings {
             guard let setting = OptionSetting(text) else { throw ValidationError("--set \(text): \(OptionSetting.problem(of: text))") }
@@ -156,7 +185,11 @@ struct Simulate: ParsableCommand {
         if let faults, !options.faults.choose(named: faults) {
             throw ValidationError("Unknown fault in \(faults). Choose from: \(FaultOptions.names.joined(separator: ", ")).")
         }
-        let simulation = Simulation(seed: seed, options: options, print: traced ? { print($0) } : nil)
+        return options
+    }
+
+    private func once(_ seed: UInt64, traced: Bool) throws -> Simulation.Result {
+        let simulation = Simulation(seed: seed, options: try options(of: seed), print: traced ? { print($0) } : nil)
         (LastWords.current, LastWords.replay) = (simulation, replay(of: seed))
         defer { LastWords.current = nil }
         if traced {

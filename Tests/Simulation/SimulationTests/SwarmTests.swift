@@ -32,6 +32,23 @@ struct SwarmTests {
         #expect(Self.runs.contains { $0.liveness.isEnabled && $0.store.isEnabled })
     }
 
+    @Test func `the guide chooses a seed that has drawn the missing pair`() throws {
+        var guide = SeedGuide()
+        guide.markReached(Set(guide.missing).subtracting(["schemas+newDisk"]))
+        let seed = guide.choose(among: 0..<1500) { Self.runs[Int($0)] }
+        let run = Self.runs[Int(try #require(seed))]
+        #expect(run.usesSchemas && run.faults.operations.faults.contains(.newDisk))
+
+        var overlaps = Overlaps()
+        for activity in [Activity.feature(.schemas), .fault("newDisk"), .fault("kill")] {
+            overlaps.mark(activity, at: Instant(nanoseconds: 0))
+        }
+        #expect(guide.newPairs(in: overlaps.pairs) == ["schemas+newDisk"])
+        guide.markReached(["schemas+newDisk"])
+        let next = guide.choose(among: 0..<10) { Self.runs[Int($0)] }
+        #expect(next == nil)
+    }
+
     @Test func `activities count as a pair only if they fall into the same second`() {
         var overlaps = Overlaps()
         let start = Instant(nanoseconds: 0)
