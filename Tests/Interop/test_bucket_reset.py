@@ -142,11 +142,31 @@ def test_a_follower_that_ends_before_its_leaders_start_keeps_its_log_until_the_r
     cluster.wait_in_sync()
 
 
+def test_an_unclean_leader_keeps_the_records_whose_objects_have_expired(start, tmp_path):
+    cluster = start()
+    first, second, _ = cluster.servers
+    cluster.tool("topic", "alter", "t", "--config=unclean.leader.election.enable=true")
+    first.stop()
+    expiring = [path for path in (tmp_path / "bucket").rglob("*") if path.is_file()]
+    write_at(cluster, now_ms() - 2 * HOUR, numbered(30))
+    wait_evicted(cluster, "t")
+    for path in expiring:
+        path.unlink(missing_ok=True)
+    first.start(40)
+    eventually(lambda: logged(first, "A follower may have the only copy"), 30)
+    cluster.crash(second)
+    eventually(lambda: cluster.topics()["t"][0].leader == 1, 60, every=0.3)
+    wait_status(cluster, "Broker 1 cannot use its object store")
+    first.stop()
+    assert any(OLD[0] in path.read_bytes() for path in first.partition_directory("t").glob("*.log"))
+
+
 def test_a_bucket_that_lacks_only_its_marker_is_not_reset(start, tmp_path):
     cluster = start()
     (marker,) = tmp_path.glob("bucket/*/cluster/marker-*")
     marker.unlink()
     assert f"{marker.name} as an empty object" in cluster.tool("cluster", "reset-bucket", "--yes", code=1)
+    cluster.tool("cluster", "restore", "--verify")
     marker.touch()
     elect(cluster, 2, 1)
     assert cluster.values("t") == {0: OLD}
