@@ -38,9 +38,12 @@ package struct SeedGuide {
             var drawn: SimulationOptions = try options(seed)
             drawn.fit()
             let weights: [Double] = Activity.all.map(drawn.weight)
-            let gain: Double = pairs.reduce(0) { $0 + Self.chance(of: $1, weights) / (1 + $1.expected * $1.expected) }
+            let gain: Double = pairs.reduce(0) {
+                $0 + Self.chance(of: $1, weights) / (1 + $1.expected * $1.expected)
+            }
             // The features come first, and a run's cost grows with them and with its brokers.
-            let cost: Double = Double(drawn.brokers + 2) * weights.prefix(Activity.features.count).reduce(4, +)
+            let cost: Double =
+                Double(drawn.brokers + 2) * weights.prefix(Activity.features.count).reduce(4, +)
             if gain / cost > best.score { best = (seed, gain / cost, weights) }
         }
         guard let seed = best.seed else { return nil }

@@ -19,7 +19,8 @@ extension SimulationOptions {
         case .znodes: workload.clients > 0
         case .topicChanges: workload.kafka.clients > 0 && workload.kafka.deletes
         case .groups: workload.kafka.workers > 0
-        case .transactions: workload.kafka.transactors > 0 || hasTopic() && workload.topics.transactionalProducers > 0
+        case .transactions:
+            workload.kafka.transactors > 0 || hasTopic() && workload.topics.transactionalProducers > 0
         case .queues: workload.shares.isEnabled
         case .compaction: hasTopic(where: \.isCompacted)
         case .retention: hasTopic { $0.retentionMs > 0 || $0.retentionBytes > 0 }
@@ -45,14 +46,18 @@ extension SimulationOptions {
     }
 
     private func weight(ofFault name: String) -> Double {
-        if name.hasPrefix("sick.") { return liveness.isEnabled && name.dropFirst(5) == liveness.sickness.rawValue ? 1 : 0 }
+        if name.hasPrefix("sick.") {
+            return liveness.isEnabled && name.dropFirst(5) == liveness.sickness.rawValue ? 1 : 0
+        }
         if name.hasPrefix("store.") {
             let isDrawn: Bool = store.isEnabled && store.faults.contains { name.dropFirst(6) == $0.rawValue }
             return isDrawn ? 0.7 / Double(store.faults.count) : 0
         }
         if faults.operations.faults.contains(where: { $0.rawValue == name }) { return 0.3 }
         guard let kind = faults.kinds.first(where: { $0.rawValue == name }) else { return 0 }
-        if [.rot, .rotRecords, .badSector].contains(kind) && faults.rotting.isEmpty || kind == .wipe && disks == 1 {
+        if [.rot, .rotRecords, .badSector].contains(kind) && faults.rotting.isEmpty
+            || kind == .wipe && disks == 1
+        {
             return 0
         }
         guard kind.isPeriodic else { return voters > 1 ? 0.3 : 0 }
@@ -61,7 +66,8 @@ extension SimulationOptions {
 
     private func weight(of action: OperatorAction) -> Double {
         let topics: TopicOptions = workload.topics
-        guard topics.actions.contains(action), applies(action), !(action.isCommand && liveness.isEnabled) else {
+        guard topics.actions.contains(action), applies(action), !(action.isCommand && liveness.isEnabled)
+        else {
             return 0
         }
         let perSecond: Double = (action.isCommand ? 300 : 1000) / Double(max(1, topics.operatorPauseMs))

@@ -14,7 +14,9 @@ struct CanaryScenario {
     private var arguments = ["--set", "base=minimal"]
 
     init(_ name: String, table: String, extraArguments: [String]) throws {
-        guard let row = try WordFile(path: table, option: "--table").rows().first(where: { $0.first == name }), row.count >= 2,
+        guard
+            let row = try WordFile(path: table, option: "--table").rows().first(where: { $0.first == name }),
+            row.count >= 2,
             let seed = UInt64(row[1])
         else { throw ValidationError("\(table) has no row '\(name) SEED SETTINGS'. Add one.") }
         self.name = name

@@ -27,6 +27,7 @@ struct WordFile {
     }
 
     private func failure(to verb: String) -> ValidationError {
-        ValidationError("Cannot \(verb) \(path): \(String(cString: strerror(errno))). Give its path with \(option).")
+        ValidationError(
+            "Cannot \(verb) \(path): \(String(cString: strerror(errno))). Give its path with \(option).")
     }
 }

@@ -47,7 +47,9 @@ struct AdminRetryTests {
     }
 
     @Test(arguments: [(false, Int64(100)), (true, 2100)])
-    func `a voter counts for can-stop only once it has responded again`(isDead: Bool, decidedAtMs: Int64) throws {
+    func `a voter counts for can-stop only once it has responded again`(isDead: Bool, decidedAtMs: Int64)
+        throws
+    {
         let connection = ScriptedConnection()
         let quorum = try StopCheck.confirmedQuorum(through: connection) {
             let now = connection.currentTime.milliseconds(since: Instant(nanoseconds: 0))

@@ -32,7 +32,8 @@ package final class VoterChanges: ControllerPart {
             // Clients take the leader's entry as the present. Raft only knows the time of its last event.
             let isLeader: Bool = member.key == replica.me
             let described = QuorumDescription.Replica(
-                key: member.key, logEnd: member.logEnd, lastHeard: wallClock(isLeader ? now : member.lastHeard),
+                key: member.key, logEnd: member.logEnd,
+                lastHeard: wallClock(isLeader ? now : member.lastHeard),
                 lastCaughtUp: wallClock(isLeader ? now : member.lastCaughtUp))
             if member.isVoter { voters.append(described) } else { observers.append(described) }
         }

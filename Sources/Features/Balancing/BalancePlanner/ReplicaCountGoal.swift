@@ -40,7 +40,9 @@ struct ReplicaCountGoal: Goal {
             let broker = layout.nodes[node]
             let state: Int =
                 !broker.isRunning
-                ? 4 : outOfSync.contains(broker.id) ? 3 : !broker.accepts ? 2 : replica == partition.leader ? 0 : 1
+                ? 4
+                : outOfSync.contains(broker.id)
+                    ? 3 : !broker.accepts ? 2 : replica == partition.leader ? 0 : 1
             return (
                 state, layout.rackMates(of: replica, on: node), layout.count(of: partition.topic, on: node),
                 layout.nodes[node].load, node

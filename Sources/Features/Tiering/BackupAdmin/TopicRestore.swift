@@ -119,7 +119,8 @@ package struct TopicRestore {
     /// - Throws: `BackupError` if retention would empty it at once, unless it `isForced`.
     package func warnings(at now: Timestamp) throws -> [String] {
         var (values, warnings) = (try Self.configs(of: target, connection) ?? [:], [String]())
-        if !isResumed, let planned = try requestCreation(validateOnly: true), planned.errorCode == 0 {
+        if !isResumed, let planned = try requestCreation(validateOnly: true) {
+            try ResourceError.check(planned.errorCode, planned.errorMessage, target)
             for config in planned.configs ?? [] { values[config.name] = config.value }
             if (1..<source.replicationFactor).contains(planned.replicationFactor) {
                 warnings.append(
@@ -128,6 +129,14 @@ package struct TopicRestore {
             }
         }
         for (name, value) in configs { values[name] = value }
+        if values["cleanup.policy"] != "compact",
+            let limit = values["retention.bytes"].flatMap({ Int64($0) }), limit >= 0,
+            source.partitions.contains(where: { $0.remoteBytes > limit })
+        {
+            warnings.append(
+                "a partition is above the topic's retention.bytes of \(limit); to keep its oldest records, restore with --config retention.bytes=-1"
+            )
+        }
         guard let retentionMs = TopicPolicy.retentionMs(config: { values[$0] }) else { return warnings }
         let (stored, cutoff) = (
             source.partitions.filter { $0.remoteBytes > 0 }, now.milliseconds - retentionMs

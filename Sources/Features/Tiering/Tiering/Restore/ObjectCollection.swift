@@ -58,6 +58,15 @@ final class ObjectCollection {
 
     private var steps: BucketSteps { BucketSteps(io: loop.remote) { self.completion.take()?(.failure($0)) } }
 
+    /// One object that the store will not delete must not keep the others in the bucket.
+    private func skippingRefusals(then next: @escaping () -> Void) -> BucketSteps {
+        BucketSteps(io: loop.remote) { [self] error in
+            guard case .store(let cause) = error, cause.reason == .refused else { return steps.fail(error) }
+            skipReason = error
+            next()
+        }
+    }
+
     func start() {
         steps.point(BucketLayout(history).points + point.name) { [self] stored, found in
             (image, behind) = (found, Set(stored.behind.keys))
@@ -235,15 +244,15 @@ final class ObjectCollection {
                 || loop.image.remote[$0]?.manifest == nil && !behind.contains($0)
         }
         inLanes(keys, count: Self.concurrency, sweep) { [self] in
-            steps.delete(superseded[...]) { [self] in
-                inSequence(
-                    obsolete[...],
-                    { [self] in
-                        steps.delete($0.keys.dropLast(skipReason == nil ? 0 : 1), at: $0.url, then: $1)
-                    },
-                    then: finish)
-            }
+            skippingRefusals(then: deletePoints).delete(superseded[...], then: deletePoints)
         }
+    }
+
+    private func deletePoints() {
+        inSequence(
+            obsolete[...],
+            { [self] in steps.delete($0.keys.dropLast(skipReason == nil ? 0 : 1), at: $0.url, then: $1) },
+            then: finish)
     }
 
     /// The sweep may have deleted the last records of a history, which then needs no claim.
@@ -267,6 +276,7 @@ final class ObjectCollection {
             + later.manifests(of: key, olderThan: manifest, in: history)
         let sweep = PartitionSweep(
             partition: key, manifest: manifest, others: others, pointID: point.id, owned: owned)
+        let steps: BucketSteps = skippingRefusals(then: next)
         let skipping = steps.onDataLoss { [self] error in
             skipReason = error
             loop.log(

@@ -16,7 +16,7 @@ final class PointAssembly {
     private var logs: [TopicIDPartition: RemoteLogState] = [:]
     private var behind: [TopicIDPartition: RestorePoint.Delay] = [:]
 
-    /// Leaves out the topics that were deleted since the offsets were taken, or whose tiering was turned off.
+    /// Leaves out the topics that were deleted while the offsets were taken, or whose tiering was turned off.
     init(_ parts: [[UInt8]], of attempt: RestoreSchedule.Point, _ image: ClusterImage) throws(RemoteError) {
         self.image = image
         for (bytes, part) in zip(parts, attempt.parts) {

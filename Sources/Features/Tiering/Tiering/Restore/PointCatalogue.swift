@@ -93,6 +93,7 @@ package struct PointCatalogue {
                         && !MirrorConfig.isBeingRestored(topic, in: stored.image)
                 }
             ) {
+                if let stored = $0, let topic { return finish(stored, afterSearchingNamesakesOf: topic) }
                 let hint =
                     loop.image.remote.sources.last.map {
                         " This cluster's original has --history \($0.history)."
@@ -112,7 +113,26 @@ package struct PointCatalogue {
         return stored.image.topicsByName.filter { ids.contains($0.id) && $0.name == name ?? $0.name }
     }
 
-    private func finish(_ stored: StoredPoint?, topic name: String?, or absence: String) {
+    /// A client may have re-created the topic that the user wants back.
+    private func finish(_ stored: StoredPoint, afterSearchingNamesakesOf name: String) {
+        let topic: TopicState = Self.topics(of: stored, named: name)[0]
+        let ageMs: Int64 = stored.point.time.milliseconds - topic.created.milliseconds
+        if isOwnStore, ageMs > loop.remoteSettings.pointRetentionMs {
+            return finish(stored, topic: name, or: "")
+        }
+        finder.newest(
+            of: stored.history, where: { Self.topics(of: $0, named: name).contains { $0.id != topic.id } }
+        ) {
+            let warning: String? = $0.map {
+                "Topic \(name) was deleted and created again, and this is the new one. For the earlier one, add --at \($0.point.time.milliseconds)."
+            }
+            finish(stored, topic: name, or: "", warning: warning)
+        }
+    }
+
+    private func finish(
+        _ stored: StoredPoint?, topic name: String?, or absence: String, warning: String? = nil
+    ) {
         guard let stored else { return completion(.failure(MetadataError(.resourceNotFound, absence))) }
         let (image, topics) = (stored.image, Self.topics(of: stored, named: name))
         if let name, topics.isEmpty {
@@ -128,6 +148,7 @@ package struct PointCatalogue {
             var entry = Entry(stored, isExpired: isExpired)
             entry.warnings = finder.warnings + stored.warnings(about: name == nil ? nil : topics[0].id)
             if name != nil { entry.warnings += stored.gaps(in: topics[0]) }
+            if let warning { entry.warnings.append(warning) }
             entry.topics = topics.map { topic in
                 var configs = image.config(.topic(topic.name))
                 for (name, value) in defaults where configs[name] == nil { configs[name] = value }

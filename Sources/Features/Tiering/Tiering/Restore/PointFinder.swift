@@ -17,6 +17,7 @@ final class PointFinder {
     /// Instead of failing for them.
     var skipsCorruptPoints: Bool = false
     private(set) var warnings: [String] = []
+    private var skipCount: Int = 0
     private let location: String
     private unowned let loop: ControlEnvironment
     private let fail: (MetadataError) -> Void
@@ -56,7 +57,10 @@ final class PointFinder {
                         .kafkaStorageError,
                         "Cannot use the restore point: \(error). 'cluster restore --list' shows the others."))
             }
-            warnings.append("Skipped a restore point: \(error).")
+            skipCount += 1
+            if case let warning = "Skipped a restore point: \(error).", !warnings.contains(warning) {
+                warnings.append(warning)
+            }
             next(nil)
         }.onNotFound { next(nil) }.point(BucketLayout(history).points + name, at: url) { [url] in
             next(StoredPoint(history: history, url: url, name: name, point: $0, image: $1))
@@ -72,10 +76,10 @@ final class PointFinder {
             inSequence(
                 keys.reversed().map(BucketLayout.fileName)[...],
                 { [self] name, proceed in
-                    let warningCount = warnings.count
+                    let skippedBefore = skipCount
                     load(name, of: history) { [self] found in
                         if let found { return body(found, proceed) }
-                        let isReplaced = keys.last?.hasSuffix(name) == true && warnings.count == warningCount
+                        let isReplaced = keys.last?.hasSuffix(name) == true && skipCount == skippedBefore
                         isReplaced && attempt < Self.attemptsMax
                             ? forEach(of: history, attempt: attempt + 1, body, then: next) : proceed()
                     }

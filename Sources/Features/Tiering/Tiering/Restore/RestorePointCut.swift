@@ -186,9 +186,14 @@ final class RestorePointCut {
         }
         attempt.holdsCommits = true
         askDataLoops(CommitHold.Request.holdCommits) { [unowned self] counts in
-            counts.reduce(0, +) == shards.count
-                ? complete(attempt)
-                : fail(attempt, "a transaction coordinator is loading, or cannot write its commit markers")
+            if counts.reduce(0, +) == shards.count { return complete(attempt) }
+            guard attempt.mayBePartial, !shards.isEmpty else {
+                return fail(
+                    attempt, "a transaction coordinator is loading, or cannot write its commit markers")
+            }
+            // The point then advances only the partitions without transactions.
+            attempt.behind += shards.compactMap { $0.replica?.key }
+            complete(attempt)
         }
         loop.after(ms: Self.cutMaxMs) { [unowned self] in
             if attempt.phase != .uploading {

@@ -24,9 +24,7 @@ final class RestorePointWriter {
     private var random: SeededGenerator
     private var writtenID: Int64?
     /// Of the last attempt that this process began. An earlier process may already have written any other.
-    private var ownNonce: UInt64?
-    /// From before that attempt took its offsets.
-    private var imageAtBegin: ClusterImage?
+    private var state: PointState?
     private var isBeginning: Bool = false
     private var failures: (id: Int64?, count: Int) = (nil, 0)
     private var notBefore: Instant = Instant(nanoseconds: 0)
@@ -41,16 +39,7 @@ final class RestorePointWriter {
     func advance() {
         let (schedule, settings) = (loop.image.remote.schedule, loop.remoteSettings)
         nextWake = nil
-        if schedule.phase == .writing, schedule.pending == [loop.nodeID], let attempt = schedule.attempt,
-            attempt.id != writtenID
-        {
-            writtenID = attempt.id
-            if attempt.nonce == ownNonce {
-                write(attempt)
-            } else {
-                submit(.failPoint(id: attempt.id, reason: "its writer changed", isForked: false), attempt)
-            }
-        }
+        if let attempt = schedule.attempt, attempt.id != writtenID { follow(attempt, schedule) }
         guard schedule.phase == nil, schedule.restoring == nil, !isBeginning || schedule.isForked,
             loop.image.restorePointWriter == loop.nodeID
         else { return }
@@ -67,21 +56,27 @@ final class RestorePointWriter {
         guard due <= loop.now, !schedule.isForked, !isBeginning else { return }
         isBeginning = true
         let nonce = random.next()
-        (ownNonce, imageAtBegin) = (nonce, loop.image)
+        state = PointState(nonce: nonce, imageBefore: loop.image)
         controller.submit(.remote(.beginPoint(nonce: nonce))) { [unowned self] _ in
             (isBeginning, notBefore) = (false, loop.now.adding(milliseconds: min(periodMs, 5 * Self.retryMs)))
         }
     }
 
-    /// A point's configs are newer than its offsets, and must not promise records that it lacks.
-    private static func topicAheadOfItsRecords(in image: ClusterImage, since old: ClusterImage) -> String? {
-        image.topicsByName.first { topic in
-            guard image.isTiered(topic.name) else { return false }
-            let promoted = image.config(.topic(topic.name))[MirrorConfig.promoted]
-            guard old.topic(topic.id) != nil else { return promoted != nil }
-            return !old.isTiered(topic.name)
-                || promoted != old.config(.topic(topic.name))[MirrorConfig.promoted]
-        }?.name
+    private func follow(_ attempt: RestoreSchedule.Point, _ schedule: RestoreSchedule) {
+        let isOwnTurn: Bool = schedule.phase == .writing && schedule.pending == [loop.nodeID]
+        guard let state, state.nonce == attempt.nonce else {
+            guard isOwnTurn else { return }
+            writtenID = attempt.id
+            return submit(.failPoint(id: attempt.id, reason: "its writer changed", isForked: false), attempt)
+        }
+        guard let phase = schedule.phase else { return self.state = nil }
+        state.follow(phase, on: loop)
+        guard isOwnTurn, let configs = state.configs, let znodes = state.znodes else { return }
+        (writtenID, self.state) = (attempt.id, nil)
+        if let reason = state.conflict(in: loop.image) {
+            return submit(.failPoint(id: attempt.id, reason: reason, isForked: false), attempt)
+        }
+        write(attempt, configs, znodes.tree, zxid: znodes.zxid)
     }
 
     private func noteOutcome(_ schedule: RestoreSchedule) {
@@ -107,20 +102,17 @@ final class RestorePointWriter {
             [("reason", problem), ("attempts", "\(failures.count)")])
     }
 
-    private func write(_ attempt: RestoreSchedule.Point) {
+    private func write(
+        _ attempt: RestoreSchedule.Point, _ configs: EffectiveConfigs, _ coordination: Coordination,
+        zxid: Int64
+    ) {
         let steps = BucketSteps(io: loop.remote) { [unowned self] in
             submit(
                 .failPoint(id: attempt.id, reason: "broker \(loop.nodeID): \($0)", isForked: false), attempt)
         }
-        let configs = loop.effectiveConfigs
-        if let old = imageAtBegin.take(),
-            let topic = Self.topicAheadOfItsRecords(in: configs.image, since: old)
-        {
-            let reason = "\(topic) was tiered, restored or promoted during the attempt"
-            return submit(.failPoint(id: attempt.id, reason: reason, isForked: false), attempt)
-        }
-        let callback = LoopCallback<(Coordination, Int64)>(on: .control) {
-            [unowned self] coordination, zxid in
+        let current: ClusterImage = loop.image
+        store.prepare { [unowned self] error in
+            if let error { return steps.fail(.store(error)) }
             var (export, pages) = (TreeExport(coordination, zxid: 0), [[UInt8]]())
             steps.run { _ throws(RemoteError) in
                 let page = export.next(for: Caller.cluster(through: configs.broker).identities)
@@ -132,7 +124,7 @@ final class RestorePointWriter {
                 (point.time, point.zxid) = (attempt.time, zxid)
                 return (point, digest)
             } then: { [unowned self] (point: RestorePoint, digest: UUID128) in
-                let schedule = configs.image.remote.schedule
+                let schedule = current.remote.schedule
                 if let newest = schedule.newest, schedule.problem == nil,
                     (newest.digest, newest.deletions, Set(newest.parts)) == (
                         digest, attempt.deletions, Set(attempt.parts)
@@ -140,18 +132,14 @@ final class RestorePointWriter {
                 {
                     return submit(.finishPoint(id: attempt.id, digest: nil), attempt)
                 }
-                upload(point, digest: digest, attempt, configs.image, steps)
+                upload(point, digest: digest, attempt, configs.image, current: current, steps)
             }
-        }
-        store.prepare { [unowned self] in
-            if let error = $0 { return steps.fail(.store(error)) }
-            loop.post(.quorum(ZnodeAccess.copyZnodes(callback)))
         }
     }
 
     private func upload(
         _ point: RestorePoint, digest: UUID128, _ attempt: RestoreSchedule.Point, _ image: ClusterImage,
-        _ steps: BucketSteps
+        current: ClusterImage, _ steps: BucketSteps
     ) {
         let layout = BucketLayout(image.history?.id ?? .zero)
         var parts: [[UInt8]] = []
@@ -170,7 +158,7 @@ final class RestorePointWriter {
                         (assembly.fill(point).encode(), assembly.shortfall)
                     } then: { [unowned self] bytes, shortfall in
                         put(
-                            bytes, attempt, image, steps,
+                            bytes, attempt, current, steps,
                             finish: .finishPoint(id: attempt.id, digest: digest, shortfall))
                     }
                 }

@@ -1,0 +1,99 @@
+"""A restore point is one moment, and one partition or object does not hold up the rest."""
+
+import pytest
+
+from broker import eventually, needletail
+from cluster import SHORT_WAITS, STEADY_ROLES
+from mirroring import transactional_producer
+from share_workers import now_ms
+from test_backup_guards import BACKED_UP, COPY_RATE, GIVE_UP_BUCKET, INTERVAL, point_files
+from test_restore_history import points
+from tiering import RETAINED, holds, numbered, properties, wait_restore_point
+
+VALUES = numbered(100)
+
+
+@pytest.fixture
+def bucket(tmp_path):
+    return tmp_path / "prod"
+
+
+@pytest.fixture
+def start(new_cluster, bucket):
+    return lambda count=1, extra={}, at=bucket: new_cluster(count, properties(f"file://{at}") | extra).start()
+
+
+def restore(cluster, start, bucket, *options):
+    cluster.crash()
+    restored = start(at=bucket.with_name("new"))
+    restored.tool("cluster", "restore", "--from", f"file://{bucket}", *options)
+    return restored
+
+
+def znode(cluster, *words):
+    done = needletail("znode", *words, "--zookeeper", f"127.0.0.1:{cluster.servers[0].client_port}")
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def test_a_point_lacks_the_mistakes_that_were_made_during_its_uploads(start, bucket):
+    cluster = start(1, RETAINED)
+    for name in ("deleted", "untiered", "trigger"):
+        cluster.create(name, [[1]], BACKED_UP)
+        cluster.write(name, {0: VALUES})
+    cluster.create("slow", [[1]] * 8, BACKED_UP)
+    znode(cluster, "create", "/app", "setting")
+    wait_restore_point(cluster)
+    cluster.tool("config", "set", "--cluster", f"{INTERVAL}=600000", f"{COPY_RATE}=10000")
+    cluster.write("slow", {partition: [b"slow" * 15_000] for partition in range(8)})
+    # A deletion begins a point before the interval has passed.
+    cluster.tool("topic", "delete", "trigger")
+    eventually(lambda: holds(bucket, b"slowslow"), 60)
+    before, at = point_files(bucket), now_ms()
+    cluster.tool("topic", "delete", "deleted")
+    cluster.tool("topic", "alter", "untiered", *GIVE_UP_BUCKET)
+    znode(cluster, "delete", "/app")
+    assert point_files(bucket) <= before, "the uploads have already ended"
+    cluster.tool("config", "unset", "--cluster", COPY_RATE)
+    eventually(lambda: point_files(bucket) - before, 90)
+    restored = restore(cluster, start, bucket, "--at", at)
+    assert any(restored.values("slow").values()), "an earlier point was restored"
+    assert restored.values("deleted") == restored.values("untiered") == {0: VALUES}
+    assert "setting" in znode(restored, "get", "/app")
+
+
+def test_a_commit_that_waits_for_the_minimum_isr_stops_no_other_backup(start, bucket):
+    cluster = start(3, SHORT_WAITS | STEADY_ROLES)
+    cluster.create("stuck", [[1, 3]], {"min.insync.replicas": "2"})
+    cluster.create("t", [[1, 2]], BACKED_UP)
+    producer = transactional_producer(cluster, "writer")
+    producer.begin_transaction()
+    producer.produce("stuck", b"value")
+    assert producer.flush(30) == 0
+    cluster.wait_in_sync()
+    cluster.servers[2].stop()
+    producer.commit_transaction(30)
+    cluster.write("t", {0: VALUES})
+
+    def is_backed_up():
+        return "would restore" in cluster.tool("topic", "restore", "t", "--as=copy", "--dry-run", code=None)
+
+    eventually(is_backed_up, 90, every=0.5)
+    assert points(cluster)[-1]["partitionsBehind"] > 0
+
+
+def test_a_topic_restore_names_the_topic_from_before_a_re_creation(start):
+    cluster = start(1, RETAINED)
+    cluster.create("t", [[1]], BACKED_UP)
+    cluster.write("t", {0: VALUES})
+    wait_restore_point(cluster)
+    cluster.tool("topic", "delete", "t")
+    cluster.create("t", [[1]], BACKED_UP)
+    cluster.write("t", {0: [b"new"]})
+    wait_restore_point(cluster)
+    words = ("topic", "restore", "t", "--as=old")
+    said = cluster.tool(*words, "--dry-run", "--config=retention.bytes=1", code=None)
+    assert "--config retention.bytes=-1" in said
+    assert "retension.ms" in cluster.tool(*words, "--dry-run", "--config=retension.ms=-1", code=1)
+    cluster.tool(*words, "--at", said.partition("add --at ")[2].partition(".")[0])
+    assert cluster.values("old") == {0: VALUES}
