@@ -134,8 +134,10 @@ package struct LeaderReplica: Sendable {
     private var inSyncLimit = Int.max
     /// The replicas that a reassignment adds, until they are in sync.
     var filling: [BrokerID] = []
-    /// A reassignment removes this replica.
+    /// Another replica is to lead once the reassignment ends.
     var isLeaving = false
+    /// The log end when the high watermark last stood still.
+    private var backlogEnd: Offset = 0
     private var followers: [Follower] = []  // Sorted by id, so that effects come in one order.
     /// Since when `checked` has seen uncommitted records at this high watermark.
     private var waitingSince: Instant?
@@ -257,12 +259,18 @@ package struct LeaderReplica: Sendable {
     /// The high watermark can stand while acks=1 writes go on. A replica that joined there and then led would delete them all.
     /// Unless it may end a move, it is held back only briefly: it may be slow or throttled, and nothing commits without it.
     private func lacksUncommittedBacklog(_ follower: Follower) -> Bool {
-        guard isLagging(follower), !follower.pace.isAwaited else { return false }
-        let isBelowMinimum = inSyncCount < requiredInSync(inSyncMin)
-        return mayEndMove(follower.id) ? isBelowMinimum || areCommitsStalled : isBelowMinimum && !follower.isBacklogOverdue
+        guard mayEndMove(follower.id) else {
+            return isBelowMinimum && isLagging(follower) && !follower.pace.isAwaited && !follower.isBacklogOverdue
+        }
+        // Any member may be the next leader.
+        let end = isBelowMinimum || areCommitsStalled ? endOffset : backlogEnd
+        return end > highWatermark
+            && followers.contains { ($0.id == follower.id ? !$0.pace.isAwaited : $0.standing != .out && !isBelowMinimum) && position(of: $0) < end }
     }
 
-    private func mayEndMove(_ id: BrokerID) -> Bool { filling.isEmpty ? isLeaving : filling.contains(id) }
+    private func mayEndMove(_ id: BrokerID) -> Bool { isLeaving && (filling.isEmpty || filling.contains(id)) }
+
+    private var isBelowMinimum: Bool { inSyncCount < requiredInSync(inSyncMin) }
 
     /// An ISR that is too small takes a slow replica rather than none.
     private func isAdmissible(_ follower: Follower) -> Bool {
@@ -415,7 +423,9 @@ package struct LeaderReplica: Sendable {
 
     /// While too few are in sync it stands still: what they alone have could be lost with them (KIP-966).
     private mutating func advanceHighWatermark() -> Effects {
-        guard inSyncCount >= requiredInSync(inSyncMin) else { return Effects(highWatermark: nil) }
+        let isBelowMinimum = isBelowMinimum
+        if isBelowMinimum || areCommitsStalled { backlogEnd = endOffset }
+        if isBelowMinimum { return Effects(highWatermark: nil) }
         var lowest = writeCaching ? endOffset : durableOffset
         let counts = { (standing: Standing) in standing == .inSync || standing == .joining && !Canary.passesJoining.isChosen }
         for follower in followers where counts(follower.standing) || follower.pace.isAwaited { lowest = min(lowest, position(of: follower)) }

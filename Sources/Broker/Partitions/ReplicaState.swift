@@ -252,8 +252,11 @@ struct ReplicaState: Sendable {
     private mutating func applyISR(of state: PartitionState) -> LoopMask {
         let (followers, isr) = (state.replicas.filter { $0 != broker }, state.isr.filter { $0 != broker })
         let (wasIdle, before) = (leader?.areCaughtUp(followers) ?? false, highWatermark)
-        leader?.isLeaving = state.removing.contains(state.leader)
-        leader?.filling = state.adding.filter { !state.isr.contains($0) }
+        let filling = state.adding.filter { !state.isr.contains($0) }
+        leader?.isLeaving =
+            state.removing.contains(state.leader)
+            || !filling.isEmpty && state.targetReplicas.first != state.leader
+        leader?.filling = filling
         let wake = step(.committed(followers: followers, isr: isr, inSyncLimit: state.inSyncLimit))
         // Followers are woken if the replicated offset may have changed.
         if wasIdle, highWatermark == before, !hasSentLaggingOffset { return wake }

@@ -20,7 +20,7 @@ package struct ClusterModel: Sendable {
         package let id: BrokerID
         package let rack: String?
         package var isRunning: Bool
-        /// Those that work. Empty if the broker has not reported them.
+        /// Those that work, and a cordoned one for any offline replicas. Empty if the broker has not reported them.
         package var directories: [Directory]
 
         package init(id: BrokerID, rack: String?, isRunning: Bool = true, directories: [Directory] = []) {
@@ -28,6 +28,15 @@ package struct ClusterModel: Sendable {
         }
 
         package var acceptsReplicas: Bool { isRunning && directories.contains { !$0.isCordoned } }
+    }
+
+    /// Why a replica is out of sync.
+    package enum Lag: Sendable {
+        case behind
+        /// Its directory is full, or its broker is demoted.
+        case blocked
+        /// Its directory has failed.
+        case offline
     }
 
     package struct Partition: Sendable {
@@ -38,7 +47,7 @@ package struct ClusterModel: Sendable {
         private var directories: [Int] = []
         /// The brokers that a reassignment in progress removes.
         package var removing: [BrokerID] = []
-        package var outOfSync: [BrokerID] = []
+        package var outOfSync: [BrokerID: Lag] = [:]
         package var bytes: Int64
         package var bytesPerSecond: Int64 = 0
         package var isMoving: Bool = false

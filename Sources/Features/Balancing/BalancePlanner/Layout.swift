@@ -150,9 +150,11 @@ final class Layout {
                 && (!partition.isMoving || own.contains { nodes[$0.originalNode].isLeaving })
         case .replicationFactor: !partition.isMoving && scope.task.concerns(partition)
         case .drain(let id):
-            // A reassignment to a stopped broker would never end.
+            // A reassignment that waits for a stopped broker, or for a replica that cannot catch up, would never end.
             own.contains {
-                nodes[$0.originalNode].id == id && !(partition.isMoving && nodes[$0.originalNode].isRunning)
+                nodes[$0.originalNode].id == id
+                    && !(partition.isMoving && nodes[$0.originalNode].isRunning
+                        && partition.outOfSync[id, default: .behind] == .behind)
             }
         }
     }

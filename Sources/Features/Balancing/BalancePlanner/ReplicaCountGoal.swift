@@ -33,7 +33,7 @@ struct ReplicaCountGoal: Goal {
 
     private func shrink(_ index: Int, to factor: Int) {
         let partition = layout.partitions[index]
-        let outOfSync: [BrokerID] = layout.model.partitions[index].outOfSync
+        let outOfSync: [BrokerID: ClusterModel.Lag] = layout.model.partitions[index].outOfSync
         // The preferred leader goes only if it is out of sync, or its broker is stopped or cordoned.
         func dispensability(_ replica: Int) -> (Int, Int, Int, Int64, Int) {
             let node = layout.replicas[replica].node
@@ -41,7 +41,7 @@ struct ReplicaCountGoal: Goal {
             let state: Int =
                 !broker.isRunning
                 ? 4
-                : outOfSync.contains(broker.id)
+                : outOfSync[broker.id] != nil
                     ? 3 : !broker.accepts ? 2 : replica == partition.leader ? 0 : 1
             return (
                 state, layout.rackMates(of: replica, on: node), layout.count(of: partition.topic, on: node),

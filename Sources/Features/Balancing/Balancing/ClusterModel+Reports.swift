@@ -18,7 +18,9 @@ extension ClusterModel {
                     TopicPartition(topic: topic.name, partition: Int32(index)), replicas: state.targetReplicas
                 )
                 partition.isMoving = state.isMoving
-                partition.outOfSync = partition.replicas.filter { !state.isr.contains($0) }
+                for id in partition.replicas where !state.isr.contains(id) {
+                    partition.outOfSync[id] = Self.lag(on: id, state, in: image)
+                }
                 (partition.removing, partition.hasLeader, partition.isPinned) = (
                     state.removing, state.leader != .none, isPinned
                 )
@@ -32,6 +34,13 @@ extension ClusterModel {
         add(reports)
         // A replica that is moving between directories is still reported in the old one.
         begin(image.balancer.moves.filter { image.partition($0.partition)?.targetReplicas == $0.to })
+    }
+
+    private static func lag(on id: BrokerID, _ state: PartitionState, in image: ClusterImage) -> Lag {
+        guard let broker = image.brokers[id], let directory = state.directory(on: id) else { return .behind }
+        if !broker.has(directory) { return .offline }
+        return broker.fullDirectories.contains(directory) || image.demotions[id]?.impairsService == true
+            ? .blocked : .behind
     }
 
     /// A broker without a report gets no replicas. Each topic's partitions must be in order, without gaps.
@@ -54,6 +63,22 @@ extension ClusterModel {
                     stored, report.reservedBytes, reported.isCordoned
                 )
                 brokers[index].directories.append(directory)
+            }
+        }
+        setOfflineReplicasApart()
+    }
+
+    /// No report has them, so they would count towards their broker's first working directory.
+    private mutating func setOfflineReplicasApart() {
+        var failed = Directory(path: "", capacity: nil)
+        failed.isCordoned = true
+        for index in partitions.indices {
+            for case (let id, .offline) in partitions[index].outOfSync {
+                guard let broker = brokers.firstIndex(where: { $0.id == id }),
+                    let last = brokers[broker].directories.last
+                else { continue }
+                if last.path != failed.path { brokers[broker].directories.append(failed) }
+                partitions[index][directoryOn: id] = brokers[broker].directories.count - 1
             }
         }
     }

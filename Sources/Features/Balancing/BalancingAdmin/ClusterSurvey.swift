@@ -57,7 +57,10 @@ struct ClusterSurvey {
                     name, replicas: moving[name]?.target ?? described.replicaNodes.map { BrokerID($0) })
                 (partition.isMoving, partition.removing) = (moving[name] != nil, moving[name]?.removing ?? [])
                 partition.hasLeader = described.leaderId >= 0
-                partition.outOfSync = partition.replicas.filter { !described.isrNodes.contains($0.value) }
+                for id in partition.replicas where !described.isrNodes.contains(id.value) {
+                    partition.outOfSync[id] =
+                        described.offlineReplicas.contains(id.value) ? .offline : .behind
+                }
                 return partition
             }
         }

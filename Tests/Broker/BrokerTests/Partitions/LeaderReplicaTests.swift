@@ -38,22 +38,26 @@ struct LeaderReplicaTests {
     }
 
     @Test(arguments: [false, true], [false, true])
-    func `below the minimum ISR, a slow replica joins after five seconds unless that ends a move`(isNew: Bool, isLeaving: Bool) {
+    func `below the minimum ISR, a slow replica joins after five seconds unless that changes the leader`(isNew: Bool, isLeaving: Bool) {
         var leader = leader(isr: [], inSyncMin: 2)
         (leader.filling, leader.isLeaving) = (isNew ? [3] : [], isLeaving)
         #expect(leader.step(.appended(endOffset: 500)) == [])
         #expect(leader.step(report(10, by: 3)) == [])
-        #expect(leader.step(report(20, by: 3, at: 5000)) == (isNew || isLeaving ? [] : [proposal(3)]))
+        #expect(leader.step(report(20, by: 3, at: 5000)) == (isLeaving ? [] : [proposal(3)]))
     }
 
-    @Test func `a new replica does not join at a high watermark that a stalled member holds back`() {
+    @Test(arguments: [(BrokerID(2), BrokerID(3)), (3, 2)])
+    func `a move away from the leader ends only when all have the records from a stall`(first: BrokerID, second: BrokerID) {
         var leader = leader(isr: [2], inSyncMin: 2)
-        leader.filling = [3]
-        _ = leader.step(report(10, by: 2))
-        _ = leader.step(.appended(endOffset: 500))
-        for time: Int64 in [0, 1000] { _ = leader.step(.checked(at: now.adding(milliseconds: time), stalled: [])) }
-        #expect(leader.step(report(10, by: 3, at: 1000)) == [])
-        #expect(leader.step(report(500, by: 3, at: 1001)) == [proposal(2, 3)])
+        (leader.filling, leader.isLeaving) = ([3], true)
+        func check(at time: Int64) -> LeaderReplica.Effects { leader.step(.checked(at: now.adding(milliseconds: time), stalled: [])) }
+        for event in [report(10, by: 2), .appended(endOffset: 500), .synced(upTo: 400)] { _ = leader.step(event) }
+        for time: Int64 in [0, 1000] { _ = check(at: time) }
+        var steps = [report(10, by: 3, at: 1000), report(20, by: 2, at: 1001), report(20, by: 3, at: 1002), report(500, by: first, at: 1003)].map { leader.step($0) }
+        steps.append(check(at: 1004))
+        #expect(steps.compactMap(\.proposal).isEmpty)
+        steps = [leader.step(report(500, by: second, at: 1005)), check(at: 1006)]
+        #expect(steps.compactMap { $0.proposal?.map(\.broker) } == [[2, 3]])
     }
 
     @Test func `with write caching a record is committed when it is appended`() {

@@ -1,4 +1,5 @@
 import BalancePlanner
+import Balancing
 import Metadata
 import Testing
 import Vocabulary
@@ -117,6 +118,22 @@ struct PlannerTests {
             model.plan(.drain(1)).moves.map(\.partition.partition) == [0] && model.plan(.drain(1)).mustWait)
     }
 
+    @Test(arguments: [ClusterModel.Lag.behind, .blocked, .offline])
+    func `a drain redirects a reassignment whose target cannot catch up`(lag: ClusterModel.Lag) {
+        var model = ClusterModel(racks: "---", [[1, 2]])
+        (model.partitions[0].isMoving, model.partitions[0].outOfSync) = (true, [2: lag])
+        #expect(model.plan(.drain(2)).moves.map { Set($0.to) } == (lag == .behind ? [] : [[1, 3]]))
+    }
+
+    @Test(arguments: [ClusterModel.Lag.behind, .offline])
+    func `an offline replica fills no working directory`(lag: ClusterModel.Lag) {
+        var model = ClusterModel(racks: "--", [[1, 2]])
+        model.brokers[1].directories = [ClusterModel.Directory(path: "/small", capacity: 1000)]
+        (model.partitions[0].bytes, model.partitions[0].outOfSync) = (2000, [2: lag])
+        model.add([:])
+        #expect(model.plan().unmet.map(\.goal) == (lag == .offline ? [] : [.diskCapacity]))
+    }
+
     @Test(arguments: [(1, 3), (3, 2), (4, 1), (2, 5)])
     func `a new replication factor keeps the leaders and spreads the replicas`(from: Int, to: Int) {
         let layout: [[BrokerID]] = (0..<20).map { index in
@@ -134,7 +151,7 @@ struct PlannerTests {
     @Test(arguments: [BrokerID(1), 2, 3])
     func `a lower replication factor removes the replica that is out of sync`(id: BrokerID) {
         var model = ClusterModel(racks: "---", [[1, 2, 3]])
-        model.partitions[0].outOfSync = [id]
+        model.partitions[0].outOfSync = [id: .behind]
         let kept = model.plan(.replicationFactor(topic: "t", 2)).moves.map { Set($0.to) }
         #expect(kept == [Set<BrokerID>([1, 2, 3]).subtracting([id])])
     }
