@@ -35,7 +35,7 @@ final class ProduceAppender {
 
     /// One write per partition.
     func append(_ staging: inout ProduceStaging) {
-        for index in staging.groups.indices { appendGroup(index, of: &staging) }
+        for index in staging.partitions.indices { appendGroup(index, of: &staging) }
         for pending in staging.pendings[..<staging.end] { finish(pending) }
         staging.clear()
         // Only now, because one that completes at once would respond before the request's other batches are appended.
@@ -47,7 +47,7 @@ final class ProduceAppender {
 
     private func appendGroup(_ index: Int, of staging: inout ProduceStaging) {
         staging.groups[index].cut(to: staging.end)
-        let (partition, items) = (staging.groups[index].partition, staging.groups[index].places.indices)
+        let (partition, items) = (staging.partitions[index], staging.groups[index].places.indices)
         if items.isEmpty { return }
         // Only now is it known which earlier batches of the burst were rejected.
         if responder.hasRejectedBatches {

@@ -9,7 +9,6 @@ import Vocabulary
 /// The batches lie in the connection's receive buffer, or in memory that is owned here where they had to be rebuilt.
 struct ProduceStaging {
     struct Group {
-        let partition: Partition
         var items: [AppendItem] = []
         var places: [(pending: Int, result: Int)] = []
         var awaits = false
@@ -24,10 +23,10 @@ struct ProduceStaging {
     }
 
     var pendings: [PendingProduce] = []
+    private(set) var partitions: [Partition] = []
+    /// One for each of `partitions`, followed by empty ones whose arrays are kept for reuse.
     var groups: [Group] = []
     var rebuilt: [UnsafeMutableRawBufferPointer] = []
-    /// The emptied arrays of earlier groups.
-    private var spares: [([AppendItem], [(pending: Int, result: Int)])] = []
     private var groupOf = [ObjectKey: Int]()
     private var savedHeaders: [(batch: UnsafeMutableRawBufferPointer, header: BatchHeader)] = []
 
@@ -93,7 +92,7 @@ struct ProduceStaging {
         pendings.removeLast()
         end = pendings.count
         if pendings.isEmpty { return clear() }
-        for index in groups.indices { groups[index].cut(to: end) }
+        for index in partitions.indices { groups[index].cut(to: end) }
     }
 
     mutating func clear() {
@@ -102,27 +101,29 @@ struct ProduceStaging {
         end = 0
         isPostponed = false
         pendings.removeAll(keepingCapacity: true)
-        while var group = groups.popLast() {
-            guard spares.count < 256, group.items.capacity <= 16 else { continue }
-            group.cut(to: 0)
-            spares.append((group.items, group.places))
+        for index in partitions.indices {
+            if groups[index].items.capacity > 16 { groups[index] = Group() }
+            groups[index].cut(to: 0)
+            groups[index].awaits = false
         }
+        if groups.count > 256 { groups.removeLast(groups.count - 256) }
+        partitions.removeAll(keepingCapacity: true)
         if !groupOf.isEmpty { groupOf.removeAll(keepingCapacity: groupOf.count <= 256) }
     }
 
     /// A burst mostly has a partition or a few: a dictionary is built only for many.
     private mutating func groupIndex(of partition: Partition) -> Int {
-        if groups.count <= 8 {
-            if let index = groups.firstIndex(where: { $0.partition === partition }) { return index }
+        if partitions.count <= 32 {
+            for index in partitions.indices where ObjectKey(partitions[index]) == ObjectKey(partition) { return index }
         } else {
             if groupOf.isEmpty {
-                for index in groups.indices { groupOf[ObjectKey(groups[index].partition)] = index }
+                for index in partitions.indices { groupOf[ObjectKey(partitions[index])] = index }
             }
             if let index = groupOf[ObjectKey(partition)] { return index }
+            groupOf[ObjectKey(partition)] = partitions.count
         }
-        if !groupOf.isEmpty { groupOf[ObjectKey(partition)] = groups.count }
-        let (items, places) = spares.popLast() ?? ([], [])
-        groups.append(Group(partition: partition, items: items, places: places))
-        return groups.count - 1
+        if groups.count == partitions.count { groups.append(Group()) }
+        partitions.append(partition)
+        return partitions.count - 1
     }
 }
