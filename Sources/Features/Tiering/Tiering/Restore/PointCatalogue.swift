@@ -2,6 +2,7 @@ import BrokerRuntime
 import HashTreeCollections
 package import Metadata
 import RemoteLog
+import RemoteTransfers
 package import Replicas
 package import Vocabulary
 

@@ -2,6 +2,7 @@ import BrokerRuntime
 import Coordination
 import HashTreeCollections
 import Metadata
+import Partitions
 import Replicas
 import Vocabulary
 import Znodes
