@@ -3,10 +3,10 @@
 import pytest
 
 from broker import eventually, needletail
-from cluster import SHORT_WAITS, STEADY_ROLES
+from cluster import SHORT_WAITS, STEADY_ROLES, metric
 from mirroring import transactional_producer
 from share_workers import now_ms
-from test_backup_guards import BACKED_UP, COPY_RATE, GIVE_UP_BUCKET, INTERVAL, point_files
+from test_backup_guards import BACKED_UP, COPY_RATE, GIVE_UP_BUCKET, INTERVAL, LARGE, fill, point_files
 from test_restore_history import points
 from tiering import RETAINED, holds, numbered, properties, wait_restore_point
 
@@ -97,3 +97,13 @@ def test_a_topic_restore_names_the_topic_from_before_a_re_creation(start):
     assert "retension.ms" in cluster.tool(*words, "--dry-run", "--config=retension.ms=-1", code=1)
     cluster.tool(*words, "--at", said.partition("add --at ")[2].partition(".")[0])
     assert cluster.values("old") == {0: VALUES}
+
+
+def test_a_trim_does_not_upload_a_compacted_log_again(start, bucket):
+    config = BACKED_UP | {"cleanup.policy": "compact,delete", "min.compaction.lag.ms": "3600000"}
+    cluster = fill(start(), config, LARGE)
+    for before in (1, 2, 13):
+        cluster.tool("topic", "trim", "t", "--before", before, "--yes")
+        wait_restore_point(cluster)
+    assert metric(cluster.servers[0], "broker_remote_uploaded_bytes_total") < 1.2 * sum(map(len, LARGE))
+    assert restore(cluster, start, bucket).values("t") == {0: LARGE[13:]}

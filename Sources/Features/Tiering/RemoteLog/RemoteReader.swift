@@ -75,6 +75,18 @@ package struct RemoteReader {
         return result
     }
 
+    /// The bytes before the batch that holds `offset`, in its segment. Reads one block.
+    package func position(of offset: Offset) throws(RemoteError) -> Int64 {
+        var position: Int64 = 0
+        try forEachBlock(from: offset) { item, block, _ throws(RemoteError) in
+            let (range, _) = select(
+                in: try objects.get(item).bytes, from: offset, maxBytes: 0, minOneBatch: false)
+            position = Int64(block.range.position) + Int64(range.lowerBound)
+            return false
+        }
+        return position
+    }
+
     private func allowance(at offset: Offset) -> Int {
         objects.cache.allowance(of: index.partition, at: offset, now: objects.now)
     }

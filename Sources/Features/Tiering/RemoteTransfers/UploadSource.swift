@@ -85,15 +85,24 @@ final class UploadSource {
         let localBytes: Int64? = try RemoteError.wrapping { () throws(LogError) in
             manifest.isBackup ? try order.reader.exactByteCount(from: start, bound: manifest.end) : nil
         }
-        if start < manifest.firstEnd {
-            if localBytes ?? manifest.byteCount != manifest.byteCount || start > previous.start {
-                return try make(after: nil, start: localStart)
-            }
-            guard order.end > manifest.end else { return nil }
+        let index = RemoteIndex(order.partition, manifest, objects)
+        func matchesLog(_ remoteBytes: Int64) throws(RemoteError) -> Bool {
+            guard let localBytes, localBytes != remoteBytes else { return true }
+            // DeleteRecords can put the start inside a segment.
+            guard start > 0 else { return false }
+            return try RemoteReader(index, bound: manifest.end).position(of: start) == remoteBytes
+                - localBytes
         }
         do throws(RemoteError) {
-            var builder = try make(after: RemoteIndex(order.partition, manifest, objects), start: start)
-            if let localBytes, localBytes != builder.byteCount {
+            let keepsSegments: Bool = start < manifest.firstEnd
+            if keepsSegments {
+                guard try matchesLog(manifest.byteCount) else {
+                    return try make(after: nil, start: localStart)
+                }
+                guard order.end > manifest.end || start > previous.start else { return nil }
+            }
+            var builder = try make(after: index, start: start)
+            if !keepsSegments, try !matchesLog(builder.byteCount) {
                 return try make(after: nil, start: localStart)
             }
             if localStart > manifest.end {
