@@ -1,5 +1,7 @@
 """A restore point is one moment, and one partition or object does not hold up the rest."""
 
+import subprocess
+
 import pytest
 
 from broker import eventually, needletail
@@ -107,3 +109,20 @@ def test_a_trim_does_not_upload_a_compacted_log_again(start, bucket):
         wait_restore_point(cluster)
     assert metric(cluster.servers[0], "broker_remote_uploaded_bytes_total") < 1.2 * sum(map(len, LARGE))
     assert restore(cluster, start, bucket).values("t") == {0: LARGE[13:]}
+
+
+def test_objects_that_cannot_be_deleted_do_not_keep_those_of_other_partitions(start, bucket):
+    cluster = start()
+    cluster.create("t", [[1]] * 24, BACKED_UP)
+    cluster.write("t", {partition: [b"personal" if partition else b"locked"] for partition in range(24)})
+    wait_restore_point(cluster)
+    locked = next(path for path in bucket.glob("*/topics/*/0/*.log") if b"locked" in path.read_bytes())
+    if subprocess.run(["chattr", "+i", locked], check=False).returncode:
+        pytest.skip("needs immutable files")
+    try:
+        cluster.tool("topic", "delete", "t")
+        eventually(lambda: not holds(bucket, b"personal"), 60)
+        eventually(lambda: "not permitted" in cluster.tool("cluster", "status", code=None), 60, every=0.5)
+    finally:
+        subprocess.run(["chattr", "-i", locked], check=True)
+    eventually(lambda: not locked.exists(), 90)
