@@ -134,8 +134,8 @@ package struct LeaderReplica: Sendable {
     private var inSyncLimit = Int.max
     /// The replicas that a reassignment adds, until they are in sync.
     var filling: [BrokerID] = []
-    /// Another replica is to lead once the reassignment ends.
-    var isLeaving = false
+    /// The follower that is to lead once the reassignment ends.
+    var successor: BrokerID?
     /// The log end when the high watermark last stood still.
     private var backlogEnd: Offset = 0
     private var followers: [Follower] = []  // Sorted by id, so that effects come in one order.
@@ -262,13 +262,14 @@ package struct LeaderReplica: Sendable {
         guard mayEndMove(follower.id) else {
             return isBelowMinimum && isLagging(follower) && !follower.pace.isAwaited && !follower.isBacklogOverdue
         }
-        // Any member may be the next leader.
         let end = isBelowMinimum || areCommitsStalled ? endOffset : backlogEnd
-        return end > highWatermark
-            && followers.contains { ($0.id == follower.id ? !$0.pace.isAwaited : $0.standing != .out && !isBelowMinimum) && position(of: $0) < end }
+        guard end > highWatermark else { return false }
+        if position(of: follower) < end, !follower.pace.isAwaited { return true }
+        // The successor may be the member that has stalled. As the leader, it would keep what it has not fsynced yet.
+        return !isBelowMinimum && followers.contains { $0.id == successor && $0.standing == .inSync && $0.report.end < end }
     }
 
-    private func mayEndMove(_ id: BrokerID) -> Bool { isLeaving && (filling.isEmpty || filling.contains(id)) }
+    private func mayEndMove(_ id: BrokerID) -> Bool { successor != nil && (filling.isEmpty || filling.contains(id)) }
 
     private var isBelowMinimum: Bool { inSyncCount < requiredInSync(inSyncMin) }
 

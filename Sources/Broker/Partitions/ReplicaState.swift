@@ -253,9 +253,9 @@ struct ReplicaState: Sendable {
         let (followers, isr) = (state.replicas.filter { $0 != broker }, state.isr.filter { $0 != broker })
         let (wasIdle, before) = (leader?.areCaughtUp(followers) ?? false, highWatermark)
         let filling = state.adding.filter { !state.isr.contains($0) }
-        leader?.isLeaving =
-            state.removing.contains(state.leader)
-            || !filling.isEmpty && state.targetReplicas.first != state.leader
+        let first =
+            state.removing.contains(state.leader) || !filling.isEmpty ? state.targetReplicas.first : nil
+        leader?.successor = first == state.leader ? nil : first
         leader?.filling = filling
         let wake = step(.committed(followers: followers, isr: isr, inSyncLimit: state.inSyncLimit))
         // Followers are woken if the replicated offset may have changed.

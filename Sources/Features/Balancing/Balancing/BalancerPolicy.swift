@@ -10,13 +10,20 @@ package struct BalancerPolicy: Sendable {
     private let stopped: Set<BrokerID>
     /// The brokers that have been away for `balancer.broker.timeout.ms`.
     package let lost: Set<BrokerID>
+    /// Those that have been demoted for as long.
+    private let lastinglyDemoted: Set<BrokerID>
     package let isStoreLost: Bool
 
     /// - Parameter awayMs: of the registered brokers that are not running.
-    package init(_ configs: EffectiveConfigs, awayMs: [BrokerID: Int64], isStoreLost: Bool = false) {
+    package init(
+        _ configs: EffectiveConfigs, awayMs: [BrokerID: Int64], demotedMs: [BrokerID: Int64] = [:],
+        isStoreLost: Bool = false
+    ) {
         (self.configs, self.isStoreLost) = (configs, isStoreLost)
         stopped = Set(awayMs.keys)
-        lost = Set(awayMs.filter { $0.value >= configs[BalancerProperties.brokerTimeoutMs] }.keys)
+        let timeoutMs: Int64 = configs[BalancerProperties.brokerTimeoutMs]
+        lost = Set(awayMs.filter { $0.value >= timeoutMs }.keys)
+        lastinglyDemoted = Set(demotedMs.filter { $0.value >= timeoutMs }.keys)
     }
 
     package var image: ClusterImage { configs.image }
@@ -79,6 +86,7 @@ package struct BalancerPolicy: Sendable {
         state.adding.contains { id in
             guard move.to.contains(id), !state.isr.contains(id) else { return false }
             if isStoreLost, awaitsBucket(.init(move.partition, replicas: move.from)) { return true }
+            if lastinglyDemoted.contains(id), image.mustLeaveISR(id, of: state) { return true }
             guard let broker = image.brokers[id], let directory = state.directory(on: id) else { return true }
             return lost.contains(id) || broker.fullDirectories.contains(directory) || !broker.has(directory)
         }

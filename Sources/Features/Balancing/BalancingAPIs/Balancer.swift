@@ -200,7 +200,7 @@ final class Balancer: LoopService {
         if !step.reverted.isEmpty {
             loop.log(
                 .warning,
-                "The balancer cancelled moves because of a lost broker or bucket, or a full or failed log directory.",
+                "The balancer cancelled moves because of a lost or demoted broker, a lost bucket, or a full or failed log directory.",
                 [("partitions", "\(step.reverted.count)")])
         }
     }

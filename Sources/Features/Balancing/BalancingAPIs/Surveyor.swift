@@ -27,6 +27,7 @@ final class Surveyor: LoopService {
     private var queue: [(Reports) -> Void] = []
     /// Every broker keeps this, so a change of controller does not restart the wait.
     private var awaySince: [BrokerID: Instant] = [:]
+    private var demotedSince: [BrokerID: Instant] = [:]
     private var seenOffset: Offset = -1
 
     init(loop: ControlEnvironment, reporter: LoadReporter) { (self.loop, self.reporter) = (loop, reporter) }
@@ -37,6 +38,7 @@ final class Surveyor: LoopService {
         advance()
         return BalancerPolicy(
             loop.effectiveConfigs, awayMs: awaySince.mapValues { loop.now.milliseconds(since: $0) },
+            demotedMs: demotedSince.mapValues { loop.now.milliseconds(since: $0) },
             isStoreLost: loop.remoteTier?.isStoreLost == true)
     }
 
@@ -44,6 +46,8 @@ final class Surveyor: LoopService {
         guard exchange(&seenOffset, with: loop.imageOffset) != loop.imageOffset else { return }
         let away = loop.image.brokers.values.filter { !$0.isActive }
         awaySince = Dictionary(uniqueKeysWithValues: away.map { ($0.id, awaySince[$0.id] ?? loop.now) })
+        demotedSince = Dictionary(
+            uniqueKeysWithValues: loop.image.demotions.keys.map { ($0, demotedSince[$0] ?? loop.now) })
     }
 
     /// An idle broker may not have noticed that the bucket is lost.

@@ -40,16 +40,16 @@ struct LeaderReplicaTests {
     @Test(arguments: [false, true], [false, true])
     func `below the minimum ISR, a slow replica joins after five seconds unless that changes the leader`(isNew: Bool, isLeaving: Bool) {
         var leader = leader(isr: [], inSyncMin: 2)
-        (leader.filling, leader.isLeaving) = (isNew ? [3] : [], isLeaving)
+        (leader.filling, leader.successor) = (isNew ? [3] : [], isLeaving ? 3 : nil)
         #expect(leader.step(.appended(endOffset: 500)) == [])
         #expect(leader.step(report(10, by: 3)) == [])
         #expect(leader.step(report(20, by: 3, at: 5000)) == (isLeaving ? [] : [proposal(3)]))
     }
 
     @Test(arguments: [(BrokerID(2), BrokerID(3)), (3, 2)])
-    func `a move away from the leader ends only when all have the records from a stall`(first: BrokerID, second: BrokerID) {
+    func `a move ends only when the new replica and the next leader have the records from a stall`(first: BrokerID, second: BrokerID) {
         var leader = leader(isr: [2], inSyncMin: 2)
-        (leader.filling, leader.isLeaving) = ([3], true)
+        (leader.filling, leader.successor) = ([3], 2)
         func check(at time: Int64) -> LeaderReplica.Effects { leader.step(.checked(at: now.adding(milliseconds: time), stalled: [])) }
         for event in [report(10, by: 2), .appended(endOffset: 500), .synced(upTo: 400)] { _ = leader.step(event) }
         for time: Int64 in [0, 1000] { _ = check(at: time) }
@@ -58,6 +58,15 @@ struct LeaderReplicaTests {
         #expect(steps.compactMap(\.proposal).isEmpty)
         steps = [leader.step(report(500, by: second, at: 1005)), check(at: 1006)]
         #expect(steps.compactMap { $0.proposal?.map(\.broker) } == [[2, 3]])
+    }
+
+    @Test func `a move does not wait for a stalled member that will not lead`() {
+        var leader = leader(isr: [2], inSyncMin: 2)
+        (leader.filling, leader.successor) = ([3], 3)
+        for event in [report(10, by: 2), .appended(endOffset: 500)] { _ = leader.step(event) }
+        for time: Int64 in [0, 1000] { _ = leader.step(.checked(at: now.adding(milliseconds: time), stalled: [])) }
+        #expect(leader.step(report(10, by: 3, at: 1000)) == [])
+        #expect(leader.step(report(500, by: 3, at: 1001)) == [proposal(2, 3)])
     }
 
     @Test func `with write caching a record is committed when it is appended`() {

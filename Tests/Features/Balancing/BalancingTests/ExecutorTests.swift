@@ -201,6 +201,17 @@ final class ExecutorTests {
         #expect(first.replicas == [1, 2] && !first.isMoving)
     }
 
+    @Test(arguments: [(Int64(1000), false), (.max, true)])
+    func `a move to a broker that stays demoted is given up`(ms: Int64, isHopeless: Bool) throws {
+        try startMove(to: [1, 3])
+        var demotion = Demotion()
+        demotion.isStalled = true
+        controller.replay(.demotionSet(3, demotion), at: image.lastOffset + 1)
+        let policy = BalancerPolicy(controller.configs, awayMs: [:], demotedMs: [3: ms])
+        #expect(policy.isHopeless(state.moves[0], first) == isHopeless)
+        #expect(model.partitions[0].outOfSync == [3: .blocked])
+    }
+
     @Test func `a move to a failed directory is undone, except for the replicas that are in sync`() throws {
         try startMove(to: [3, 4])
         try run(.fenceBroker(2, epoch: epoch(2)))
