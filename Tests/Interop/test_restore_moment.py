@@ -1,6 +1,7 @@
 """A restore point is one moment, and one partition or object does not hold up the rest."""
 
 import subprocess
+from contextlib import contextmanager
 
 import pytest
 
@@ -38,8 +39,9 @@ def znode(cluster, *words):
     return done.stdout
 
 
-def test_a_point_lacks_the_mistakes_that_were_made_during_its_uploads(start, bucket):
-    cluster = start(1, RETAINED)
+@contextmanager
+def uploading(cluster, bucket):
+    """The block runs while a point uploads the topic `slow`, and receives the time. Afterwards there is a new point."""
     for name in ("deleted", "untiered", "trigger"):
         cluster.create(name, [[1]], BACKED_UP)
         cluster.write(name, {0: VALUES})
@@ -51,13 +53,27 @@ def test_a_point_lacks_the_mistakes_that_were_made_during_its_uploads(start, buc
     # A deletion begins a point before the interval has passed.
     cluster.tool("topic", "delete", "trigger")
     eventually(lambda: holds(bucket, b"slowslow"), 60)
-    before, at = point_files(bucket), now_ms()
-    cluster.tool("topic", "delete", "deleted")
-    cluster.tool("topic", "alter", "untiered", *GIVE_UP_BUCKET)
-    znode(cluster, "delete", "/app")
+    before = point_files(bucket)
+    yield now_ms()
     assert point_files(bucket) <= before, "the uploads have already ended"
     cluster.tool("config", "unset", "--cluster", COPY_RATE)
     eventually(lambda: point_files(bucket) - before, 90)
+
+
+def test_a_change_of_retention_during_the_uploads_cancels_the_point(start, bucket):
+    cluster = start(1, RETAINED)
+    with uploading(cluster, bucket) as at:
+        cluster.tool("config", "set", "--cluster", "log.retention.bytes=10000000")
+        cluster.tool("config", "unset", "--cluster", "log.retention.bytes")
+    assert restore(cluster, start, bucket, "--at", at).values("trigger") == {0: VALUES}
+
+
+def test_a_point_lacks_the_mistakes_that_were_made_during_its_uploads(start, bucket):
+    cluster = start(1, RETAINED)
+    with uploading(cluster, bucket) as at:
+        cluster.tool("topic", "delete", "deleted")
+        cluster.tool("topic", "alter", "untiered", *GIVE_UP_BUCKET)
+        znode(cluster, "delete", "/app")
     restored = restore(cluster, start, bucket, "--at", at)
     assert any(restored.values("slow").values()), "an earlier point was restored"
     assert restored.values("deleted") == restored.values("untiered") == {0: VALUES}

@@ -136,6 +136,8 @@ struct S3OptionTests {
             "no lifecycle rule"
         ),
         ("<Expiration><Days>30</Days></Expiration>", "Suspended", "expires current objects"),
+        ("<Transition><StorageClass>GLACIER</StorageClass></Transition>", "Suspended", "cannot read"),
+        ("<Transition><StorageClass>GLACIER_IR</StorageClass></Transition>", "Suspended", ""),
     ])
     func `the probe warns of rules that keep or delete too much`(
         rule: String, versioning: String, warning: String

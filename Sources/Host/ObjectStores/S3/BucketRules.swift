@@ -20,6 +20,13 @@ struct BucketRules {
                 "a lifecycle rule expires current objects under the prefix, which deletes records that are still in use"
             )
         }
+        let classes = rules.filter { applies($0, toAll: false) }.flatMap { $0.all("Transition") }.compactMap {
+            $0["StorageClass"]?.text
+        }
+        if let name = classes.first(where: ["GLACIER", "DEEP_ARCHIVE"].contains) {
+            warnings.append(
+                "a lifecycle rule moves objects under the prefix to \(name), where brokers cannot read them")
+        }
         guard (try? read("versioning", "VersioningConfiguration").get())?["Status"]?.text == "Enabled",
             !rules.contains(where: { $0["NoncurrentVersionExpiration"] != nil && applies($0, toAll: true) })
         else { return warnings }

@@ -18,6 +18,8 @@ final class PointExpiry {
         /// When a point that stays will have expired.
         var nextExpiry: Timestamp?
         var keepsOlderPoints: Bool = false
+        /// Reported after the rest of the work.
+        fileprivate var refusal: ObjectError?
     }
 
     private unowned let loop: ControlEnvironment
@@ -89,7 +91,13 @@ final class PointExpiry {
                         { name, next in steps.send(.put(layout.tombstone(of: name), [])) { _ in next() } }
                     ) { [self] in
                         delete(expired, keeping: retention, schedule, history, steps) { [self] outcome in
-                            removeLeftovers(before: newest, layout, steps) { finish(outcome) }
+                            removeLeftovers(before: newest, layout, steps) {
+                                if let refusal = outcome.refusal {
+                                    steps.fail(.store(refusal))
+                                } else {
+                                    finish(outcome)
+                                }
+                            }
                         }
                     }
                 }
@@ -160,6 +168,9 @@ final class PointExpiry {
             upTo: oldest, expired: Set(before), later: Array(kept.dropFirst()), of: history, loop: loop
         ) { [self] result in
             switch result {
+            case .failure(.store(let error)) where error.reason == .refused:
+                outcome.refusal = error
+                thin()
             case .failure(let error): steps.fail(error)
             case .success(let (lease, sourceExpiry)):
                 (outcome.lease, collectedUpTo) = (lease, lease == nil && sourceExpiry == nil ? oldest : nil)

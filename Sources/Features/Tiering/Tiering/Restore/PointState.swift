@@ -19,8 +19,13 @@ final class PointState {
     private(set) var znodes: (tree: Coordination, zxid: Int64)?
     private let imageBefore: ClusterImage
     private var hasBegun: Bool = false
+    /// Retention continues during the uploads, and a purge is soon reverted, so every change of it counts.
+    private var lastSeen: EffectiveConfigs
+    private var topicWithChangedRetention: String?
 
-    init(nonce: UInt64, imageBefore: ClusterImage) { (self.nonce, self.imageBefore) = (nonce, imageBefore) }
+    init(nonce: UInt64, before: EffectiveConfigs) {
+        (self.nonce, imageBefore, lastSeen) = (nonce, before.image, before)
+    }
 
     /// Call while the attempt is in progress.
     func follow(_ phase: RestoreSchedule.Phase, on loop: ControlEnvironment) {
@@ -29,10 +34,15 @@ final class PointState {
             loop.post(.quorum(ZnodeAccess.copyZnodes(callback)))
         }
         if configs == nil, phase == .uploading || phase == .writing { configs = loop.effectiveConfigs }
+        guard topicWithChangedRetention == nil, loop.image.configs != lastSeen.image.configs else { return }
+        let old: EffectiveConfigs = exchange(&lastSeen, with: loop.effectiveConfigs)
+        topicWithChangedRetention =
+            imageBefore.topicsByName.first { hasRetentionChanged(of: $0, since: old) }?.name
     }
 
     /// Why the point's metadata does not fit its records, if so.
-    func conflict(in current: ClusterImage) -> String? {
+    /// - Parameter failureCount: of the attempts before this one.
+    func conflict(in current: ClusterImage, failureCount: Int) -> String? {
         guard let image = configs?.image, image.metadataVersion == current.metadataVersion else {
             return "metadata.version changed during the attempt"
         }
@@ -41,10 +51,11 @@ final class PointState {
         }
         // Frequent deletions must not prevent every point.
         let reason: String = " was deleted, or its retention changed, during the attempt"
-        if current.remote.schedule.problem?.hasSuffix(reason) == true { return nil }
-        return imageBefore.topicsByName.first { mayHaveLostRecords($0, in: image, current) }.map {
-            $0.name + reason
+        if failureCount >= 3, current.remote.schedule.problem?.hasSuffix(reason) == true { return nil }
+        let deleted: TopicState? = imageBefore.topicsByName.first {
+            imageBefore.isTiered($0.name) && (image.topic($0.id) == nil || !image.isTiered($0.name))
         }
+        return (deleted?.name ?? topicWithChangedRetention).map { $0 + reason }
     }
 
     private func promisesMissingRecords(_ topic: TopicState, in image: ClusterImage) -> Bool {
@@ -55,13 +66,12 @@ final class PointState {
             || promoted != imageBefore.config(.topic(topic.name))[MirrorConfig.promoted]
     }
 
-    /// Retention continues during the uploads, so it is compared at their end.
-    private func mayHaveLostRecords(_ topic: TopicState, in image: ClusterImage, _ current: ClusterImage)
-        -> Bool
-    {
-        guard imageBefore.isTiered(topic.name) else { return false }
-        guard image.topic(topic.id) != nil, image.isTiered(topic.name) else { return true }
-        let (old, new) = (imageBefore.config(.topic(topic.name)), current.config(.topic(topic.name)))
-        return current.topic(topic.id) != nil && Self.retentionConfigs.contains { old[$0] != new[$0] }
+    private func hasRetentionChanged(of topic: TopicState, since old: EffectiveConfigs) -> Bool {
+        let resources: [ConfigResource] = [.topic(topic.name), .brokerDefault]
+        return resources.contains { old.image.config($0) != lastSeen.image.config($0) }
+            && imageBefore.isTiered(topic.name) && lastSeen.image.topic(topic.id) != nil
+            && Self.retentionConfigs.contains {
+                old.topic(topic.name, $0).value != lastSeen.topic(topic.name, $0).value
+            }
     }
 }

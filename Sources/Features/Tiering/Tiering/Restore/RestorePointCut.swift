@@ -108,6 +108,8 @@ final class RestorePointCut {
     }
 
     private func leaveUploadsBehind(_ attempt: Attempt) {
+        // This fails the attempt for a deleted topic, which has no earlier state left to stand in.
+        if current === attempt { uploader.forgetFormerPartitions() }
         guard current === attempt, !attempt.hasFailed, !Canary.waitsForEveryUpload.isChosen else { return }
         uploader.cancelCuts()
         for (key, end) in exchange(&attempt.pending, with: [:]) { leaveBehind(key, end: end, attempt) }

@@ -56,7 +56,7 @@ final class RestorePointWriter {
         guard due <= loop.now, !schedule.isForked, !isBeginning else { return }
         isBeginning = true
         let nonce = random.next()
-        state = PointState(nonce: nonce, imageBefore: loop.image)
+        state = PointState(nonce: nonce, before: loop.effectiveConfigs)
         controller.submit(.remote(.beginPoint(nonce: nonce))) { [unowned self] _ in
             (isBeginning, notBefore) = (false, loop.now.adding(milliseconds: min(periodMs, 5 * Self.retryMs)))
         }
@@ -73,7 +73,7 @@ final class RestorePointWriter {
         state.follow(phase, on: loop)
         guard isOwnTurn, let configs = state.configs, let znodes = state.znodes else { return }
         (writtenID, self.state) = (attempt.id, nil)
-        if let reason = state.conflict(in: loop.image) {
+        if let reason = state.conflict(in: loop.image, failureCount: failures.count) {
             return submit(.failPoint(id: attempt.id, reason: reason, isForked: false), attempt)
         }
         write(attempt, configs, znodes.tree, zxid: znodes.zxid)
