@@ -136,6 +136,8 @@ package struct LeaderReplica: Sendable {
     var filling: [BrokerID] = []
     /// The follower that is to lead once the reassignment ends.
     var successor: BrokerID?
+    /// The end of the last records whose producer did not wait for the commit.
+    var acknowledgedEnd: Offset = 0
     /// The log end when the high watermark last stood still.
     private var backlogEnd: Offset = 0
     private var followers: [Follower] = []  // Sorted by id, so that effects come in one order.
@@ -259,10 +261,11 @@ package struct LeaderReplica: Sendable {
     /// The high watermark can stand while acks=1 writes go on. A replica that joined there and then led would delete them all.
     /// Unless it may end a move, it is held back only briefly: it may be slow or throttled, and nothing commits without it.
     private func lacksUncommittedBacklog(_ follower: Follower) -> Bool {
+        guard acknowledgedEnd > highWatermark else { return false }
         guard mayEndMove(follower.id) else {
             return isBelowMinimum && isLagging(follower) && !follower.pace.isAwaited && !follower.isBacklogOverdue
         }
-        let end = isBelowMinimum || areCommitsStalled ? endOffset : backlogEnd
+        let end = min(acknowledgedEnd, isBelowMinimum || areCommitsStalled ? endOffset : backlogEnd)
         guard end > highWatermark else { return false }
         if position(of: follower) < end, !follower.pace.isAwaited { return true }
         // The successor may be the member that has stalled. As the leader, it would keep what it has not fsynced yet.

@@ -103,8 +103,8 @@ struct ReplicaLog {
         }
         if mayWait, let failure = openIfClosed(partition) { return Appended(failure: failure) }
         guard let log else { return nil }
-        let mayBuffer =
-            awaits && !items.contains { $0.skipsCommit } && items.reduce(0) { $0 + $1.bytes.count } <= room
+        let skipsCommit: Bool = !awaits || items.contains { $0.skipsCommit }
+        let mayBuffer = !skipsCommit && items.reduce(0) { $0 + $1.bytes.count } <= room
         let target = target(log, partition.disk, mayBuffer, mayWait) { log.fitsInTail(items, $0, now: now) }
         guard let target else { return nil }
         let before = (log.endOffset, log.sizeBytes)
@@ -112,7 +112,10 @@ struct ReplicaLog {
             return Appended(failure: partition.failure(.disk(error)))
         }
         var result = Appended()
-        if !publish(log, of: partition, since: before, &result, awaits: awaits, loop, mayWait: mayWait) {
+        if !publish(
+            log, of: partition, since: before, &result, awaits: awaits, skipsCommit: skipsCommit, loop,
+            mayWait: mayWait)
+        {
             // Waiters were woken when it went offline. One that registered now would wait for its timeout.
             result.failure = partition.refusalToWrite(inSyncMin: 0)
         }
@@ -174,7 +177,7 @@ struct ReplicaLog {
     private mutating func publish(
         _ log: Log, of partition: Partition, since before: (end: Offset, bytes: Int64),
         _ result: inout Appended,
-        awaits: Bool = true, isUrgent: Bool = true, _ loop: LoopID, mayWait: Bool
+        awaits: Bool = true, skipsCommit: Bool = false, isUrgent: Bool = true, _ loop: LoopID, mayWait: Bool
     ) -> Bool {
         let (disk, start, end, byteCount) = (partition.disk, log.startOffset, log.endOffset, log.writtenBytes)
         (lastWriter, delaysCommits) = (loop, isUrgent && !writeCaching)
@@ -183,7 +186,8 @@ struct ReplicaLog {
         result.journalWrite = write
         let (isOnline, isContinuous, needsWatch) = partition.withState { state in
             if hasGrown {
-                let wake = state.appended(before.end..<end, byteCount: byteCount, journalWrite: write)
+                let wake = state.appended(
+                    before.end..<end, byteCount: byteCount, journalWrite: write, skipsCommit: skipsCommit)
                 (result.wake, result.followers) = (result.wake | wake.committed, wake.followers)
             }
             result.startOffset = state.tier.logStart(local: start)

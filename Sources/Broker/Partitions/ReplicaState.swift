@@ -151,10 +151,13 @@ struct ReplicaState: Sendable {
 
     // MARK: - Offsets
 
-    mutating func appended(_ offsets: Range<Offset>, byteCount: Int, journalWrite: UInt64?) -> (
+    mutating func appended(
+        _ offsets: Range<Offset>, byteCount: Int, journalWrite: UInt64?, skipsCommit: Bool = false
+    ) -> (
         committed: LoopMask, followers: LoopMask
     ) {
         durable.appended(offsets, byteCount: byteCount, journalWrite: journalWrite)
+        if skipsCommit { leader?.acknowledgedEnd = offsets.upperBound }
         return (step(.appended(endOffset: offsets.upperBound)), exchange(&appendWaiters, with: 0))
     }
 

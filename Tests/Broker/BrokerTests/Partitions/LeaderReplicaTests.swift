@@ -30,8 +30,16 @@ struct LeaderReplicaTests {
         #expect(leader.step(.synced(upTo: 15)) == [.advanceHighWatermark(to: 15)])
     }
 
+    @Test func `records that no producer was told of hold back no replica`() {
+        var leader = leader(isr: [], inSyncMin: 2)
+        (leader.filling, leader.successor) = ([3], 3)
+        #expect(leader.step(.appended(endOffset: 500)) == [])
+        #expect(leader.step(report(10, by: 3)) == [proposal(3)])
+    }
+
     @Test func `below the minimum ISR, a replica joins only with the uncommitted records`() {
         var leader = leader(isr: [], inSyncMin: 2)
+        leader.acknowledgedEnd = 500
         #expect(leader.step(.appended(endOffset: 500)) == [])
         #expect(leader.step(report(10, by: 3)) == [])
         #expect(leader.step(report(500, by: 3)) == [proposal(3)])
@@ -40,6 +48,7 @@ struct LeaderReplicaTests {
     @Test(arguments: [false, true], [false, true])
     func `below the minimum ISR, a slow replica joins after five seconds unless that changes the leader`(isNew: Bool, isLeaving: Bool) {
         var leader = leader(isr: [], inSyncMin: 2)
+        leader.acknowledgedEnd = 500
         (leader.filling, leader.successor) = (isNew ? [3] : [], isLeaving ? 3 : nil)
         #expect(leader.step(.appended(endOffset: 500)) == [])
         #expect(leader.step(report(10, by: 3)) == [])
@@ -49,6 +58,7 @@ struct LeaderReplicaTests {
     @Test(arguments: [(BrokerID(2), BrokerID(3)), (3, 2)])
     func `a move ends only when the new replica and the next leader have the records from a stall`(first: BrokerID, second: BrokerID) {
         var leader = leader(isr: [2], inSyncMin: 2)
+        leader.acknowledgedEnd = 500
         (leader.filling, leader.successor) = ([3], 2)
         func check(at time: Int64) -> LeaderReplica.Effects { leader.step(.checked(at: now.adding(milliseconds: time), stalled: [])) }
         for event in [report(10, by: 2), .appended(endOffset: 500), .synced(upTo: 400)] { _ = leader.step(event) }
@@ -62,6 +72,7 @@ struct LeaderReplicaTests {
 
     @Test func `a move does not wait for a stalled member that will not lead`() {
         var leader = leader(isr: [2], inSyncMin: 2)
+        leader.acknowledgedEnd = 500
         (leader.filling, leader.successor) = ([3], 3)
         for event in [report(10, by: 2), .appended(endOffset: 500)] { _ = leader.step(event) }
         for time: Int64 in [0, 1000] { _ = leader.step(.checked(at: now.adding(milliseconds: time), stalled: [])) }
