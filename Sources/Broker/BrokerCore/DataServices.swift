@@ -53,6 +53,8 @@ package final class DataServices {
         mailboxes.open(FollowerTask.self) { [self] in
             switch $0 {
             case .follow(let partitions): fetcher.leadersChanged(partitions)
+            case .connect(let leader, let catchesUp, let callback):
+                fetcher.connect(to: leader, catchesUp: catchesUp, callback)
             case .adopt(let partition): fetcher.adopt(partition)
             case .fetchBatch(let partition, let offset, let broker, let callback):
                 BatchFetcher(loop: loop, peers: peers).fetch(partition, at: offset, from: broker, callback)

@@ -2,7 +2,13 @@
 package protocol FrameReceiver: AnyObject {
     /// - Parameter frame: without its length, and valid only during the call.
     func receive(_ frame: UnsafeRawBufferPointer)
+    /// More of a large frame has arrived.
+    func didReceivePart()
     func connectionClosed()
+}
+
+extension FrameReceiver {
+    package func didReceivePart() {}
 }
 
 extension BrokerConnection {

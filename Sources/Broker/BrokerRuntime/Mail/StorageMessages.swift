@@ -42,6 +42,8 @@ package enum LogProgress: LoopMessage {
 package enum FollowerTask: LoopMessage {
     /// These partitions have other leaders now, or none.
     case follow([Partition])
+    /// Another data loop wants to pass on partitions of this leader. The callback receives whether it responds.
+    case connect(to: BrokerID, catchesUp: Bool, LoopCallback<Bool>)
     /// Another data loop has stopped replicating the partition.
     case adopt(Partition)
     /// Gets another replica's copy of the batch at this offset. Empty: the replica has none.

@@ -23,6 +23,8 @@ final class FollowerAssignments {
     private let stalls: StallLog
     private var sessions: [SessionKey: LeaderSession] = [:]
     private var assignments: [TopicIDPartition: LeaderSession] = [:]
+    /// The sessions whose partitions wait for another loop's connection.
+    private var connecting: Set<ObjectIdentifier> = []
     /// The sessions that may have a request to send.
     private var queued: WorkList<LeaderSession> = WorkList()
     private lazy var limits: ReplicaFetchCall.Limits = ReplicaFetchCall.Limits(
@@ -62,31 +64,54 @@ final class FollowerAssignments {
             to: SessionKey(leader: position.leader, isCatchingUp: !isInSync(partition)))
     }
 
-    /// Gives another loop all partitions, or half of the active ones. Those with work in the background stay.
+    func isFetching(from leader: BrokerID, catchesUp: Bool) -> Bool {
+        sessions[SessionKey(leader: leader, isCatchingUp: catchesUp)].map { $0.isEstablished && !$0.isIdle }
+            ?? false
+    }
+
+    /// Gives another loop all partitions, or half of the active ones. They stay unless that loop gets a connection
+    /// to their leader, which may refuse new ones while the old ones work.
     /// - Returns: whether there were any.
     func move(all: Bool, to target: LoopID) -> Bool {
-        var movable: [(partition: Partition, session: LeaderSession)] = []
-        for session in sessions.values {
-            for copy in session.copies.values where all || copy.isActive {
-                if !copy.isHeld || streams[copy.partition] != nil,
-                    appender.queuedEnd(of: copy.partition) == nil
-                {
-                    movable.append((copy.partition, session))
-                }
-            }
-        }
         // A leader's partitions stay together where possible, and share a stream.
-        movable.sort { ($0.session.leader, $0.partition.key) < ($1.session.leader, $1.partition.key) }
-        let moved = movable.suffix(all ? movable.count : movable.count / 2)
-        for (partition, session) in moved {
-            remove(partition.key)
-            session.afterRequestsInFlight { [unowned self] in
-                guard assignments[partition.key] == nil, partition.fetcherLoop == loop.id else { return }
-                partition.fetcherLoop = target
-                loop.post(Mail(FollowerTask.adopt(partition), to: target))
-            }
+        let ordered: [LeaderSession] = sessions.values.sorted {
+            ($0.leader, $0.catchesUp ? 1 : 0) > ($1.leader, $1.catchesUp ? 1 : 0)
         }
-        return !moved.isEmpty
+        let movable: [[TopicIDPartition]] = ordered.map {
+            $0.copies.filter { (all || $1.isActive) && isMovable($1) }.keys.sorted()
+        }
+        let total: Int = movable.reduce(0) { $0 + $1.count } / (all ? 1 : 2)
+        var left: Int = total
+        for (session, keys) in zip(ordered, movable) where left > 0 && !keys.isEmpty {
+            let chosen: ArraySlice<TopicIDPartition> = keys.suffix(left)
+            left -= chosen.count
+            guard connecting.insert(ObjectIdentifier(session)).inserted else { continue }
+            let callback = LoopCallback<Bool>(on: loop.id) { [unowned self] isConnected in
+                connecting.remove(ObjectIdentifier(session))
+                for key in chosen where isConnected { move(key, from: session, to: target) }
+            }
+            loop.post(
+                Mail(
+                    FollowerTask.connect(to: session.leader, catchesUp: session.catchesUp, callback),
+                    to: target))
+        }
+        return total > 0
+    }
+
+    /// A replica with work in the background stays.
+    private func isMovable(_ replica: LeaderSession.Copy) -> Bool {
+        (!replica.isHeld || streams[replica.partition] != nil)
+            && appender.queuedEnd(of: replica.partition) == nil
+    }
+
+    private func move(_ key: TopicIDPartition, from session: LeaderSession, to target: LoopID) {
+        guard let replica = session.copies[key], isMovable(replica) else { return }
+        remove(key)
+        session.afterRequestsInFlight { [unowned self, partition = replica.partition] in
+            guard assignments[key] == nil, partition.fetcherLoop == loop.id else { return }
+            partition.fetcherLoop = target
+            loop.post(Mail(FollowerTask.adopt(partition), to: target))
+        }
     }
 
     private func add(_ partition: Partition, leaderEpoch: LeaderEpoch, to key: SessionKey) {

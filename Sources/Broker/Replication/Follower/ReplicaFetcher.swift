@@ -1,10 +1,10 @@
-import BrokerRuntime
+package import BrokerRuntime
 import Client
 import HashTreeCollections
 import Metadata
 package import Partitions
 package import Requests
-import Vocabulary
+package import Vocabulary
 import Wire
 
 /// Sends the Fetch requests for the partitions that this loop follows, and decodes the responses.
@@ -56,6 +56,15 @@ package final class ReplicaFetcher: PartitionObserver {
     }
 
     package func adopt(_ partition: Partition) { assignments.adopt(partition) }
+
+    package func connect(to leader: BrokerID, catchesUp: Bool, _ callback: LoopCallback<Bool>) {
+        if assignments.isFetching(from: leader, catchesUp: catchesUp) {
+            return loop.post(callback.mail(true))
+        }
+        probe(leader, catchesUp: catchesUp) { [unowned self] in
+            loop.post(callback.mail((try? $0.get()) != nil))
+        }
+    }
 
     package func move(all: Bool, to target: LoopID) -> Bool { assignments.move(all: all, to: target) }
 
@@ -177,15 +186,18 @@ package final class ReplicaFetcher: PartitionObserver {
         probeIfLarge(session)
     }
 
+    private func probe(_ leader: BrokerID, catchesUp: Bool, completion: @escaping PeerConnections.Completion)
+    {
+        let call = ReplicaFetchCall(
+            replica: loop.nodeID, replicaEpoch: -1, sessionID: 0, sessionEpoch: -1, entries: [],
+            forgotten: [], limits: ReplicaFetchCall.Limits(waitMs: 0))
+        peers.send(call, to: leader, for: catchesUp ? .catchUp : .replication, completion: completion)
+    }
+
     private func probeIfLarge(_ session: LeaderSession) {
         session.isProbing = session.copies.count > Self.probeAbove
         guard session.isProbing else { return assignments.enqueue(session) }
-        let call = ReplicaFetchCall(
-            replica: loop.nodeID, replicaEpoch: -1, sessionID: 0, sessionEpoch: -1, entries: [],
-            forgotten: [],
-            limits: ReplicaFetchCall.Limits(waitMs: 0))
-        peers.send(call, to: session.leader, for: session.catchesUp ? .catchUp : .replication) {
-            [unowned self] result in
+        probe(session.leader, catchesUp: session.catchesUp) { [unowned self] result in
             if case .failure(let failure) = result {
                 stalls.note(session, failure.reason)
                 return probeIfLarge(session)

@@ -103,6 +103,8 @@ final class FollowerStream: FrameReceiver {
 
     // MARK: - Records
 
+    func didReceivePart() { silentTicks = 0 }
+
     func receive(_ bytes: UnsafeRawBufferPointer) {
         guard let frame = try? LeaderFrame.read(bytes.bytes) else { return close() }
         let records = UnsafeRawBufferPointer(rebasing: bytes[(LeaderFrame.headerBytes - 4)...])

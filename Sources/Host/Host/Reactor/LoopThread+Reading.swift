@@ -58,6 +58,7 @@ extension LoopThread {
         if connection.input.count >= frameBytes {
             process(connection, connection.input.bytes)
         } else {
+            connection.broker.receiver?.didReceivePart()
             account(connection)
         }
         return (room, got)
