@@ -101,3 +101,11 @@ package struct RestorePoint: Sendable {
             ?? .failure(ObjectError(.corrupt, "\(key) is corrupt, or was written by a later release"))
     }
 }
+
+extension RestoreSchedule {
+    /// Follows a topic's name in `problem`.
+    package static let purgeProblem: String = " was deleted, or its retention changed, during the attempt"
+
+    /// Whether that has cancelled the last attempt. Retention and DeleteRecords then wait for the one in progress.
+    package var isRetryingAfterPurge: Bool { phase != nil && problem?.hasSuffix(Self.purgeProblem) == true }
+}

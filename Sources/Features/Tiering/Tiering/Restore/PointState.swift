@@ -3,6 +3,7 @@ import Coordination
 import HashTreeCollections
 import Metadata
 import Partitions
+import RemoteLog
 import Replicas
 import Vocabulary
 import Znodes
@@ -15,10 +16,10 @@ final class PointState {
     let nonce: UInt64
     /// From just after the offsets were taken.
     private(set) var configs: EffectiveConfigs?
-    /// From the beginning, like the other places in which applications keep their positions.
+    /// From after the groups' positions and before the records, since znodes can hold both results and positions.
     private(set) var znodes: (tree: Coordination, zxid: Int64)?
     private let imageBefore: ClusterImage
-    private var hasBegun: Bool = false
+    private var hasAskedForZnodes: Bool = false
     /// Retention continues during the uploads, and a purge is soon reverted, so every change of it counts.
     private var lastSeen: EffectiveConfigs
     private var topicWithChangedRetention: String?
@@ -29,7 +30,7 @@ final class PointState {
 
     /// Call while the attempt is in progress.
     func follow(_ phase: RestoreSchedule.Phase, on loop: ControlEnvironment) {
-        if !exchange(&hasBegun, with: true) {
+        if phase != .holdingCommits, phase != .groups, !exchange(&hasAskedForZnodes, with: true) {
             let callback = LoopCallback<(Coordination, Int64)>(on: .control) { self.znodes = $0 }
             loop.post(.quorum(ZnodeAccess.copyZnodes(callback)))
         }
@@ -50,12 +51,11 @@ final class PointState {
             return "\(topic.name) was tiered, restored or promoted during the attempt"
         }
         // Frequent deletions must not prevent every point.
-        let reason: String = " was deleted, or its retention changed, during the attempt"
-        if failureCount >= 3, current.remote.schedule.problem?.hasSuffix(reason) == true { return nil }
+        if failureCount >= 3, current.remote.schedule.isRetryingAfterPurge { return nil }
         let deleted: TopicState? = imageBefore.topicsByName.first {
             imageBefore.isTiered($0.name) && (image.topic($0.id) == nil || !image.isTiered($0.name))
         }
-        return (deleted?.name ?? topicWithChangedRetention).map { $0 + reason }
+        return (deleted?.name ?? topicWithChangedRetention).map { $0 + RestoreSchedule.purgeProblem }
     }
 
     private func promisesMissingRecords(_ topic: TopicState, in image: ClusterImage) -> Bool {

@@ -136,7 +136,10 @@ final class RestorePointCut {
                 !attempt.hasReleasedCommits || attempt.pending[partition.key] != nil
             else { return false }
             let reason = "DeleteRecords could not wait for the upload of "
-            if loop.now >= deadline, loop.image.remote.schedule.problem?.firstRange(of: reason) == nil {
+            let schedule: RestoreSchedule = loop.image.remote.schedule
+            if loop.now >= deadline, !schedule.isRetryingAfterPurge,
+                schedule.problem?.firstRange(of: reason) == nil
+            {
                 fail(attempt, reason + "\(partition.id)")
             }
             return !attempt.hasFailed

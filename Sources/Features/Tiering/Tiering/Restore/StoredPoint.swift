@@ -86,7 +86,7 @@ struct StoredPoint {
     func warnings(about topic: TopicID? = nil) -> [String] {
         let delays: [(RestorePoint.Delay, String)] = [
             (.firstUpload, "their first upload had not finished"),
-            (.notReady, "they had no leader, or their uploads were late"),
+            (.notReady, "they had no leader, or their uploads or commit markers were late"),
             (.transactions, "their transactions may include a partition that was not ready"),
         ]
         return delays.compactMap { delay, reason in
