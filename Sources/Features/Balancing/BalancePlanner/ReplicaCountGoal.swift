@@ -34,17 +34,18 @@ struct ReplicaCountGoal: Goal {
     private func shrink(_ index: Int, to factor: Int) {
         let partition = layout.partitions[index]
         let outOfSync: [BrokerID: ClusterModel.Lag] = layout.model.partitions[index].outOfSync
-        // The preferred leader goes only if it is out of sync, or its broker is stopped or cordoned.
-        func dispensability(_ replica: Int) -> (Int, Int, Int, Int64, Int) {
+        // The preferred leader goes only if it cannot catch up, or its broker is stopped or cordoned.
+        func dispensability(_ replica: Int) -> (Int, Int, Int, Int, Int64, Int) {
             let node = layout.replicas[replica].node
             let broker = layout.nodes[node]
             let state: Int =
                 !broker.isRunning
                 ? 4
-                : outOfSync[broker.id] != nil
+                : outOfSync[broker.id, default: .behind] != .behind
                     ? 3 : !broker.accepts ? 2 : replica == partition.leader ? 0 : 1
             return (
-                state, layout.rackMates(of: replica, on: node), layout.count(of: partition.topic, on: node),
+                state, layout.rackMates(of: replica, on: node), outOfSync[broker.id] == nil ? 0 : 1,
+                layout.count(of: partition.topic, on: node),
                 layout.nodes[node].load, node
             )
         }

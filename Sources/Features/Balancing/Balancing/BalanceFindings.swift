@@ -85,7 +85,9 @@ package struct BalanceFindings: Sendable {
     }
 
     private mutating func checkThrottles(_ model: ClusterModel, _ image: ClusterImage) {
-        if model.partitions.contains(where: \.isMoving) { return }
+        // The balancer's own moves need none, and may never end under one.
+        let own: Set<TopicPartition> = Set(image.balancer.moves.map(\.partition))
+        if model.partitions.contains(where: { $0.isMoving && !own.contains($0.name) }) { return }
         let names = [
             ReplicationProperties.leaderReplicationThrottledRate.name,
             ReplicationProperties.followerReplicationThrottledRate.name,
@@ -100,8 +102,8 @@ package struct BalanceFindings: Sendable {
         let rest = throttled.count > shown.count ? " and \(throttled.count - shown.count) more" : ""
         add(
             "leftover_throttle",
-            "No partition is moving, but a replication throttle is set on \(shown.joined(separator: ", "))\(rest).",
-            "It slows replicas that catch up after a restart. Unless that is intended, remove the replication.throttled "
+            "No manual reassignment is running, but a replication throttle is set on \(shown.joined(separator: ", "))\(rest).",
+            "It slows the balancer, and replicas that catch up after a restart. Unless that is intended, remove the replication.throttled "
                 + "properties with 'needletail config unset'.")
     }
 

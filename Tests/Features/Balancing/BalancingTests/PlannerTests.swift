@@ -151,7 +151,7 @@ struct PlannerTests {
     @Test(arguments: [BrokerID(1), 2, 3])
     func `a lower replication factor removes the replica that is out of sync`(id: BrokerID) {
         var model = ClusterModel(racks: "---", [[1, 2, 3]])
-        model.partitions[0].outOfSync = [id: .behind]
+        model.partitions[0].outOfSync = [id: id == 1 ? .offline : .behind]
         let kept = model.plan(.replicationFactor(topic: "t", 2)).moves.map { Set($0.to) }
         #expect(kept == [Set<BrokerID>([1, 2, 3]).subtracting([id])])
     }
@@ -162,7 +162,10 @@ struct PlannerTests {
             ClusterModel(racks: "aab", [[1], [3], [1, 2, 3]]).plan(two).moves.map(\.to) == [
                 [1, 3], [3, 2], [1, 3],
             ])
-        var model = ClusterModel(racks: "---", [[1, 2, 3]])
+        var model = ClusterModel(racks: "aab", [[1, 2, 3]])
+        model.partitions[0].outOfSync = [3: .behind]
+        #expect(model.plan(two).moves.map(\.to) == [[1, 3]])
+        model = ClusterModel(racks: "---", [[1, 2, 3]])
         model.brokers[0].directories[0].isCordoned = true
         #expect(model.plan(two).moves.map(\.to) == [[2, 3]])
         #expect(model.plan(.replicationFactor(topic: "t", .max)).unmet.map(\.goal) == [.replicaCount])
