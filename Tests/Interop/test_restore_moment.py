@@ -4,6 +4,7 @@ import subprocess
 from contextlib import contextmanager
 
 import pytest
+from confluent_kafka import Producer
 
 from broker import eventually, needletail
 from cluster import SHORT_WAITS, STEADY_ROLES, metric
@@ -11,9 +12,10 @@ from mirroring import transactional_producer
 from share_workers import now_ms
 from test_backup_guards import BACKED_UP, COPY_RATE, GIVE_UP_BUCKET, INTERVAL, LARGE, fill, point_files
 from test_restore_history import points
-from tiering import RETAINED, holds, numbered, properties, wait_restore_point
+from tiering import EARLIEST, RETAINED, holds, numbered, offset, properties, wait_restore_point
 
 VALUES = numbered(100)
+SLOW = b"slow" * 15_000
 
 
 @pytest.fixture
@@ -40,16 +42,19 @@ def znode(cluster, *words):
 
 
 @contextmanager
-def uploading(cluster, bucket):
+def uploading(cluster, bucket, policy="delete"):
     """The block runs while a point uploads the topic `slow`, and receives the time. Afterwards there is a new point."""
     for name in ("deleted", "untiered", "trigger"):
         cluster.create(name, [[1]], BACKED_UP)
         cluster.write(name, {0: VALUES})
-    cluster.create("slow", [[1]] * 8, BACKED_UP)
+    cluster.create("slow", [[1]] * 8, BACKED_UP | {"cleanup.policy": policy})
     znode(cluster, "create", "/app", "setting")
     wait_restore_point(cluster)
     cluster.tool("config", "set", "--cluster", f"{INTERVAL}=600000", f"{COPY_RATE}=10000")
-    cluster.write("slow", {partition: [b"slow" * 15_000] for partition in range(8)})
+    producer = Producer(cluster.client_config())
+    for partition in range(8):
+        producer.produce("slow", SLOW, b"key", partition)
+    assert producer.flush(30) == 0
     # A deletion begins a point before the interval has passed.
     cluster.tool("topic", "delete", "trigger")
     eventually(lambda: holds(bucket, b"slowslow"), 60)
@@ -60,12 +65,13 @@ def uploading(cluster, bucket):
     eventually(lambda: point_files(bucket) - before, 90)
 
 
-def test_a_change_of_retention_during_the_uploads_cancels_the_point(start, bucket):
+@pytest.mark.parametrize("policy", ["delete", "compact,delete"])
+def test_retention_waits_for_the_uploads_of_a_point(start, bucket, policy):
     cluster = start(1, RETAINED)
-    with uploading(cluster, bucket) as at:
-        cluster.tool("config", "set", "--cluster", "log.retention.bytes=10000000")
-        cluster.tool("config", "unset", "--cluster", "log.retention.bytes")
-    assert restore(cluster, start, bucket, "--at", at).values("trigger") == {0: VALUES}
+    with uploading(cluster, bucket, policy) as at:
+        cluster.tool("topic", "alter", "slow", "--config=retention.ms=1")
+    eventually(lambda: all(offset(cluster, "slow", EARLIEST, index) for index in range(8)), 60, what="retention")
+    assert restore(cluster, start, bucket, "--at", at).values("slow") == {index: [SLOW] for index in range(8)}
 
 
 def test_a_point_lacks_the_mistakes_that_were_made_during_its_uploads(start, bucket):

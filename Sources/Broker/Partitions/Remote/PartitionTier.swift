@@ -52,6 +52,23 @@ package struct PartitionTier {
         return history.epoch(at: min(history.endOffset, manifest.end) + -1) == manifest.lastEpoch
     }
 
+    /// Keeps the records that a restore point has yet to upload.
+    package func holdRetention() { partition.withState { $0.tier.retentionHold.isHeld = true } }
+
+    /// - Returns: whether retention has waited.
+    package func releaseRetention() -> Bool {
+        partition.withState { exchange(&$0.tier.retentionHold, with: (false, false)).hasWaited }
+    }
+
+    /// Whether retention must wait. A full disk does not.
+    package func defersRetention() -> Bool {
+        partition.disk.standing != .full
+            && partition.withState { state in
+                state.tier.retentionHold.hasWaited = state.tier.retentionHold.isHeld
+                return state.tier.retentionHold.isHeld
+            }
+    }
+
     /// A follower applies its own local retention, so that a new replica which leads does not empty the others.
     /// That needs the certainty that its records before the leader's start are the committed ones.
     /// - Parameter isChecked: the leader has the last record of this log, and has found no divergence.

@@ -20,6 +20,8 @@ package struct TierState {
     var holdsCompaction: Bool = false
     package var holdsEviction: Bool = false
     var isStartChecked: Bool = false
+    /// A restore point is uploading the log, and retention has had to wait for that.
+    var retentionHold: (isHeld: Bool, hasWaited: Bool) = (false, false)
     /// See `Reupload`.
     package var isReuploading: Bool = false
     var wasInSyncSinceReset: Bool = false

@@ -111,7 +111,7 @@ package final class MaintenanceRound: Work, @unchecked Sendable {
         // A follower deletes only what its leader has deleted, whatever its own clock and settings say. But a broker
         // whose disk is too full for the metadata log must free space before it can follow a leader again.
         let (isTiered, needsTrim) = (partition.tier.isTiered, partition.tier.needsTrim)
-        let decides = !isTiered && partition.isLed || partition.isSuspended && partition.disk.standing == .full
+        let decides = !isTiered && partition.isLed && !partition.tier.defersRetention() || partition.isSuspended && partition.disk.standing == .full
         if !needsTrim, !partition.storage.needsRetention(appliesPolicy: decides || isTiered, now: now), let status = partition.storage.statusIfClosed(now: now) {
             return sights.append((partition, status))
         }

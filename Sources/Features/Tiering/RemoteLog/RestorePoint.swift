@@ -106,6 +106,6 @@ extension RestoreSchedule {
     /// Follows a topic's name in `problem`.
     package static let purgeProblem: String = " was deleted, or its retention changed, during the attempt"
 
-    /// Whether that has cancelled the last attempt. Retention and DeleteRecords then wait for the one in progress.
+    /// Whether that has cancelled the last attempt. DeleteRecords then waits for the one in progress.
     package var isRetryingAfterPurge: Bool { phase != nil && problem?.hasSuffix(Self.purgeProblem) == true }
 }

@@ -93,11 +93,12 @@ package final class LogUploader {
 
     // MARK: - Restore points
 
-    /// Takes the partition's high watermark as its offset. Later compaction could remove the values at that offset.
+    /// Takes the partition's high watermark as its offset. Later compaction or retention could remove the values at that offset.
     /// - Returns: nil if the partition does not upload. `completion` is not called then.
     package func cut(_ partition: Partition, completion: @escaping CutCompletion) -> Offset? {
         guard let entry = entry(for: partition), uploads(partition) else { return nil }
         partition.tier.holdCompaction(true)
+        partition.tier.holdRetention()
         entry.cut = (partition.highWatermark, completion)
         return entry.cut?.end
     }
@@ -114,13 +115,22 @@ package final class LogUploader {
         for entry in entries.values where entry.cut.take() != nil {
             // A long upload is not started again.
             if entry.isBusy { entry.wasOvertaken = true }
-            entry.partition.tier.holdCompaction(entry.wasOvertaken)
+            release(entry)
         }
     }
 
     private func endCut(of entry: Entry, _ result: Result<RemoteLogState, MetadataError>) {
-        entry.partition.tier.holdCompaction(entry.wasOvertaken)
+        release(entry)
         entry.cut.take()?.completion(result)
+    }
+
+    private func release(_ entry: Entry) {
+        let partition: Partition = entry.partition
+        partition.tier.holdCompaction(entry.wasOvertaken)
+        guard partition.tier.releaseRetention() else { return }
+        // The next regular check could meet the next restore point.
+        loop.schedule.requestRetention(in: partition)
+        loop.after(ms: 0) { [unowned loop] in loop.remoteTier?.localRetentionBlocked(in: partition, upTo: 0) }
     }
 
     // MARK: - Scheduling

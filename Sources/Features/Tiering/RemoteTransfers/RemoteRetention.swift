@@ -107,7 +107,7 @@ package final class RemoteRetention {
 
     package func trim(_ partition: Partition, to start: Offset) {
         guard let epoch = partition.epochLed, start > partition.tier.logStart,
-            start <= partition.highWatermark, !loop.image.remote.schedule.isRetryingAfterPurge
+            start <= partition.highWatermark, !partition.tier.defersRetention()
         else { return }
         controller.submit(.remote(.trim(partition.key, epoch, start: start))) { [unowned loop] outcome in
             guard outcome.error == nil else { return }

@@ -18,15 +18,12 @@ final class PointState {
     private(set) var configs: EffectiveConfigs?
     /// From after the groups' positions and before the records, since znodes can hold both results and positions.
     private(set) var znodes: (tree: Coordination, zxid: Int64)?
-    private let imageBefore: ClusterImage
+    private let before: EffectiveConfigs
     private var hasAskedForZnodes: Bool = false
-    /// Retention continues during the uploads, and a purge is soon reverted, so every change of it counts.
-    private var lastSeen: EffectiveConfigs
-    private var topicWithChangedRetention: String?
 
-    init(nonce: UInt64, before: EffectiveConfigs) {
-        (self.nonce, imageBefore, lastSeen) = (nonce, before.image, before)
-    }
+    private var imageBefore: ClusterImage { before.image }
+
+    init(nonce: UInt64, before: EffectiveConfigs) { (self.nonce, self.before) = (nonce, before) }
 
     /// Call while the attempt is in progress.
     func follow(_ phase: RestoreSchedule.Phase, on loop: ControlEnvironment) {
@@ -35,16 +32,13 @@ final class PointState {
             loop.post(.quorum(ZnodeAccess.copyZnodes(callback)))
         }
         if configs == nil, phase == .uploading || phase == .writing { configs = loop.effectiveConfigs }
-        guard topicWithChangedRetention == nil, loop.image.configs != lastSeen.image.configs else { return }
-        let old: EffectiveConfigs = exchange(&lastSeen, with: loop.effectiveConfigs)
-        topicWithChangedRetention =
-            imageBefore.topicsByName.first { hasRetentionChanged(of: $0, since: old) }?.name
     }
 
     /// Why the point's metadata does not fit its records, if so.
     /// - Parameter failureCount: of the attempts before this one.
     func conflict(in current: ClusterImage, failureCount: Int) -> String? {
-        guard let image = configs?.image, image.metadataVersion == current.metadataVersion else {
+        guard let configs, case let image = configs.image, image.metadataVersion == current.metadataVersion
+        else {
             return "metadata.version changed during the attempt"
         }
         if let topic = image.topicsByName.first(where: { promisesMissingRecords($0, in: image) }) {
@@ -52,10 +46,9 @@ final class PointState {
         }
         // Frequent deletions must not prevent every point.
         if failureCount >= 3, current.remote.schedule.isRetryingAfterPurge { return nil }
-        let deleted: TopicState? = imageBefore.topicsByName.first {
-            imageBefore.isTiered($0.name) && (image.topic($0.id) == nil || !image.isTiered($0.name))
+        return imageBefore.topicsByName.first { mayBePurged($0, in: configs) }.map {
+            $0.name + RestoreSchedule.purgeProblem
         }
-        return (deleted?.name ?? topicWithChangedRetention).map { $0 + RestoreSchedule.purgeProblem }
     }
 
     private func promisesMissingRecords(_ topic: TopicState, in image: ClusterImage) -> Bool {
@@ -66,12 +59,14 @@ final class PointState {
             || promoted != imageBefore.config(.topic(topic.name))[MirrorConfig.promoted]
     }
 
-    private func hasRetentionChanged(of topic: TopicState, since old: EffectiveConfigs) -> Bool {
+    /// Between the point's time and its offsets. Afterwards, retention waits for the uploads.
+    private func mayBePurged(_ topic: TopicState, in new: EffectiveConfigs) -> Bool {
+        guard imageBefore.isTiered(topic.name) else { return false }
+        guard new.image.topic(topic.id) != nil, new.image.isTiered(topic.name) else { return true }
         let resources: [ConfigResource] = [.topic(topic.name), .brokerDefault]
-        return resources.contains { old.image.config($0) != lastSeen.image.config($0) }
-            && imageBefore.isTiered(topic.name) && lastSeen.image.topic(topic.id) != nil
+        return resources.contains { imageBefore.config($0) != new.image.config($0) }
             && Self.retentionConfigs.contains {
-                old.topic(topic.name, $0).value != lastSeen.topic(topic.name, $0).value
+                before.topic(topic.name, $0).value != new.topic(topic.name, $0).value
             }
     }
 }

@@ -108,7 +108,7 @@ final class RestorePointCut {
     }
 
     private func leaveUploadsBehind(_ attempt: Attempt) {
-        // This fails the attempt for a deleted topic, which has no earlier state left to stand in.
+        // A deleted topic has no state left in the metadata, so its own completion must deal with it.
         if current === attempt { uploader.forgetFormerPartitions() }
         guard current === attempt, !attempt.hasFailed, !Canary.waitsForEveryUpload.isChosen else { return }
         uploader.cancelCuts()
@@ -117,10 +117,12 @@ final class RestorePointCut {
     }
 
     /// - Parameter end: no group is beyond this offset.
-    private func leaveBehind(_ key: TopicIDPartition, end: Offset, _ attempt: Attempt) {
+    private func leaveBehind(
+        _ key: TopicIDPartition, end: Offset, deletedLog: RemoteLogState? = nil, _ attempt: Attempt
+    ) {
         attempt.behind.append(key)
         attempt.logs.append(
-            .remote(.log(key, (loop.image.remote[key] ?? RemoteLogState()).restored(at: end))))
+            .remote(.log(key, (loop.image.remote[key] ?? deletedLog ?? RemoteLogState()).restored(at: end))))
     }
 
     /// An application deletes its input once its output and its position are safe. The attempt in progress may lack
@@ -253,6 +255,7 @@ final class RestorePointCut {
 
     private func cut(_ partition: Partition, _ attempt: Attempt) {
         var end: Offset?
+        let uploaded: RemoteLogState? = partition.tier.log
         func add(_ log: RemoteLogState, end: Offset) {
             if end > 0 { attempt.logs.append(.remote(.log(partition.key, log.restored(at: end)))) }
         }
@@ -260,10 +263,12 @@ final class RestorePointCut {
             guard let end, attempt.pending.removeValue(forKey: partition.key) != nil else { return }
             switch result {
             case .failure(let error):
-                guard attempt.mayBePartial, error.code == .kafkaStorageError else {
+                // Short-lived topics must not prevent every point.
+                let isDeleted: Bool = loop.image.topic(partition.topicID) == nil
+                guard attempt.mayBePartial, error.code == .kafkaStorageError || isDeleted else {
                     return fail(attempt, error.message)
                 }
-                leaveBehind(partition.key, end: end, attempt)
+                leaveBehind(partition.key, end: end, deletedLog: isDeleted ? uploaded : nil, attempt)
             case .success(let log):
                 guard log.manifest?.end ?? end == end else {
                     return fail(attempt, "the upload of \(partition.id) has passed its offset")

@@ -89,8 +89,12 @@ struct StoredPoint {
             (.notReady, "they had no leader, or their uploads or commit markers were late"),
             (.transactions, "their transactions may include a partition that was not ready"),
         ]
+        // Its late markers may belong to any topic.
+        let transactions: TopicID? = image.topic(named: TopicName.transactionState)?.id
         return delays.compactMap { delay, reason in
-            let names = point.behind.filter { $1 == delay && $0.topic == topic ?? $0.topic }.keys.map(name)
+            let names = point.behind.filter {
+                $1 == delay && [topic ?? $0.topic, transactions].contains($0.topic)
+            }.keys.map(name)
                 .sorted()
             return names.isEmpty
                 ? nil
