@@ -28,6 +28,7 @@ struct PartitionChecker {
         /// The first offset that the files skip.
         var gap: Offset?
         var highWatermark: Offset = 0
+        var start: Offset = 0
     }
     private struct Replica: Hashable {
         let broker: Int
@@ -145,15 +146,17 @@ struct PartitionChecker {
         var cursor = cursors[Replica(broker: node.number, partition: key)] ?? Cursor(partition: partition)
         if cursor.partition !== partition { cursor = Cursor(partition: partition) }
         let isCompacted = node.topology?.topic(id: partition.topicID)?.config.log.cleanupCompact ?? false
-        if partition.logEnd < cursor.highWatermark, isCompacted, !isInSync(partition, on: node) {
-            // A replica that was away too long deletes its log and copies it again.
+        let start = partition.reader?.startOffset ?? cursor.start
+        if partition.logEnd < cursor.highWatermark, isCompacted || start < cursor.start, !isInSync(partition, on: node) {
+            // A replica copies its log again if it was away too long, or has evicted records that only its leader has now.
+            cursor = Cursor(partition: partition)
             copies[Replica(broker: node.number, partition: key)] = nil
         } else if partition.logEnd < cursor.highWatermark {
             world.fail(
                 "committed entries are never lost",
                 "\(partition.id) was truncated to \(partition.logEnd) on broker \(node.number), and was committed up to \(cursor.highWatermark)")
         }
-        cursor.highWatermark = known
+        (cursor.highWatermark, cursor.start) = (known, start)
         // Replicas compact for themselves, each when it is worth it.
         if comparesBytes, !isCompacted, cursor.offset < known { compare(partition, on: node, upTo: known, &cursor, world) }
         cursors[Replica(broker: node.number, partition: key)] = cursor
