@@ -23,6 +23,8 @@ package final class LogUploader {
         var dirtySince: Instant?
         /// Nothing after the offset is uploaded until the remote log has reached it.
         var cut: (end: Offset, completion: CutCompletion)?
+        /// The log's start when the cut's upload began. Only a full disk lets retention move it.
+        var startAtCut: Offset = Offset(.max)
         /// The version of a compacted log that was last compared with its backup.
         var compared: (cuts: Int, start: Offset) = (-1, 0)
         /// A compaction has interrupted the last upload, and must not interrupt the next.
@@ -99,7 +101,7 @@ package final class LogUploader {
         guard let entry = entry(for: partition), uploads(partition) else { return nil }
         partition.tier.holdCompaction(true)
         partition.tier.holdRetention()
-        entry.cut = (partition.highWatermark, completion)
+        (entry.cut, entry.startAtCut) = ((partition.highWatermark, completion), Offset(.max))
         return entry.cut?.end
     }
 
@@ -107,6 +109,7 @@ package final class LogUploader {
         for key in entries.keys.sorted() {
             guard let entry = entries[key], let cut = entry.cut else { continue }
             (entry.dueEnd, entry.dirtySince) = (max(entry.dueEnd, cut.end), nil)
+            entry.startAtCut = entry.partition.tier.logStart
             advance(entry)
         }
     }
@@ -184,6 +187,11 @@ package final class LogUploader {
                 log.start >= $0.firstEnd
                     || $0.isBackup && entry.compared != (reader.cutCount, reader.startOffset)
             } ?? false
+        if entry.cut != nil, partition.tier.logStart > entry.startAtCut,
+            !Canary.trimsDuringRestorePoint.isChosen
+        {
+            failCut("its oldest records were deleted meanwhile")
+        }
         if let cut = entry.cut, uploaded >= cut.end, !isOutdated { endCut(of: entry, .success(log)) }
         let end = uploads(partition) ? entry.cut?.end ?? partition.highWatermark : uploaded
         guard

@@ -14,6 +14,7 @@ import Znodes
 /// Begins restore points and writes them, while this broker is the `restorePointWriter`.
 final class RestorePointWriter {
     private static let retryMs: Int64 = 200
+    private static let slowAttemptMs: Int64 = 1000
     private static let forkProblem: String =
         "the bucket has a restore point of this history that this cluster did not write, so its disks were cloned or rolled back. "
         + "Uploads have stopped. Restore a new cluster from the bucket"
@@ -25,6 +26,7 @@ final class RestorePointWriter {
     private var writtenID: Int64?
     /// Of the last attempt that this process began. An earlier process may already have written any other.
     private var state: PointState?
+    private var begunAt: Instant?
     private var isBeginning: Bool = false
     private var failures: (id: Int64?, count: Int) = (nil, 0)
     private var notBefore: Instant = Instant(nanoseconds: 0)
@@ -44,6 +46,11 @@ final class RestorePointWriter {
             loop.image.restorePointWriter == loop.nodeID
         else { return }
         noteOutcome(schedule)
+        // Retention waits for uploads, and needs a turn between two slow attempts.
+        if let tookMs = begunAt.take().map({ loop.now.milliseconds(since: $0) }), tookMs >= Self.slowAttemptMs
+        {
+            notBefore = max(notBefore, loop.now.adding(milliseconds: min(tookMs / 2, 5 * Self.slowAttemptMs)))
+        }
         // The rest of the interval is for the uploads. Deleted objects stay until a new point no longer needs them.
         let periodMs = min(
             settings.uploadIntervalMs * 3 / 4,
@@ -55,6 +62,7 @@ final class RestorePointWriter {
         if due > loop.now { nextWake = due }
         guard due <= loop.now, !schedule.isForked, !isBeginning else { return }
         isBeginning = true
+        begunAt = loop.now
         let nonce = random.next()
         state = PointState(nonce: nonce, before: loop.effectiveConfigs)
         controller.submit(.remote(.beginPoint(nonce: nonce))) { [unowned self] _ in
