@@ -23,8 +23,10 @@ package final class LogUploader {
         var dirtySince: Instant?
         /// Nothing after the offset is uploaded until the remote log has reached it.
         var cut: (end: Offset, completion: CutCompletion)?
-        /// The log's start when the cut's upload began. Only a full disk lets retention move it.
+        /// The log's start when the cut's upload began. Retention moves it only if it cannot wait.
         var startAtCut: Offset = Offset(.max)
+        /// The first of the consecutive cuts for which retention has waited.
+        var holdsRetentionSince: Instant?
         /// The version of a compacted log that was last compared with its backup.
         var compared: (cuts: Int, start: Offset) = (-1, 0)
         /// A compaction has interrupted the last upload, and must not interrupt the next.
@@ -40,6 +42,7 @@ package final class LogUploader {
 
     private static let uploadsMax: Int = 64
     private static let backlogUploadsMax: Int = 16
+    private static let retentionHoldMaxMs: Int64 = 300_000
     private static let backlogSegments: Int = 2
     /// A restore point does not wait for a partition that has failed more often in a row.
     private static let cutFailuresMax: Int = 2
@@ -70,6 +73,7 @@ package final class LogUploader {
 
     package func check(_ partition: Partition, dueEnd: Offset = 0) {
         guard let entry = entry(for: partition) else { return }
+        if entry.cut != nil, !mayHoldRetention(entry) { releaseRetention(of: entry) }
         entry.dueEnd = max(
             entry.dueEnd, reuploads.isPending(for: partition) ? partition.highWatermark : dueEnd)
         if partition.tier.lagBytes == 0 {
@@ -100,7 +104,8 @@ package final class LogUploader {
     package func cut(_ partition: Partition, completion: @escaping CutCompletion) -> Offset? {
         guard let entry = entry(for: partition), uploads(partition) else { return nil }
         partition.tier.holdCompaction(true)
-        partition.tier.holdRetention()
+        entry.holdsRetentionSince = entry.holdsRetentionSince ?? loop.now
+        if mayHoldRetention(entry) { partition.tier.holdRetention() }
         (entry.cut, entry.startAtCut) = ((partition.highWatermark, completion), Offset(.max))
         return entry.cut?.end
     }
@@ -128,9 +133,17 @@ package final class LogUploader {
     }
 
     private func release(_ entry: Entry) {
+        entry.partition.tier.holdCompaction(entry.wasOvertaken)
+        releaseRetention(of: entry)
+    }
+
+    private func mayHoldRetention(_ entry: Entry) -> Bool {
+        loop.now.milliseconds(since: entry.holdsRetentionSince ?? loop.now) < Self.retentionHoldMaxMs
+    }
+
+    private func releaseRetention(of entry: Entry) {
         let partition: Partition = entry.partition
-        partition.tier.holdCompaction(entry.wasOvertaken)
-        guard partition.tier.releaseRetention() else { return }
+        guard partition.tier.releaseRetention() else { return entry.holdsRetentionSince = nil }
         // The next regular check could meet the next restore point.
         loop.schedule.requestRetention(in: partition)
         loop.after(ms: 0) { [unowned loop] in loop.remoteTier?.localRetentionBlocked(in: partition, upTo: 0) }
