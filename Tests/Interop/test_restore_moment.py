@@ -106,6 +106,29 @@ def test_a_commit_that_waits_for_the_minimum_isr_stops_no_other_backup(start, bu
     assert points(cluster)[-1]["partitionsBehind"] > 0
 
 
+def test_a_partial_point_keeps_purged_transactions_whole(start, bucket):
+    cluster = start(1, RETAINED)
+    names = ("emptied", "trimmed", "kept")
+    for name in (*names, "slow"):
+        cluster.create(name, [[1]], BACKED_UP)
+    producer = transactional_producer(cluster, "writer")
+    producer.begin_transaction()
+    for name in names:
+        for value in VALUES:
+            producer.produce(name, value)
+    producer.commit_transaction(30)
+    wait_restore_point(cluster)
+    cluster.tool("config", "set", "--cluster", f"{COPY_RATE}=10000")
+    cluster.write("slow", {0: LARGE})
+    eventually(lambda: points(cluster)[-1]["partitionsBehind"], 60, every=0.3)
+    for name, before in ("emptied", 101), ("trimmed", 50):
+        cluster.tool("topic", "trim", name, "--before", before, "--yes")
+    at = now_ms()
+    eventually(lambda: points(cluster)[-1]["timestamp"] > at, 60, every=0.3)
+    restored = restore(cluster, start, bucket)
+    assert [restored.values(name) for name in names] == [{0: VALUES}] * 3
+
+
 def test_a_topic_restore_names_the_topic_from_before_a_re_creation(start):
     cluster = start(1, RETAINED)
     cluster.create("t", [[1]], BACKED_UP)

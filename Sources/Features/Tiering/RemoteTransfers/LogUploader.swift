@@ -25,8 +25,9 @@ package final class LogUploader {
         var cut: (end: Offset, completion: CutCompletion)?
         /// The log's start when the cut's upload began. Retention moves it only if it cannot wait.
         var startAtCut: Offset = Offset(.max)
-        /// The first of the consecutive cuts for which retention has waited.
-        var holdsRetentionSince: Instant?
+        var cutAt: Instant = Instant(nanoseconds: 0)
+        /// The duration of the cuts before this one, as long as retention has waited for each.
+        var retentionWaitedMs: Int64 = 0
         /// The version of a compacted log that was last compared with its backup.
         var compared: (cuts: Int, start: Offset) = (-1, 0)
         /// A compaction has interrupted the last upload, and must not interrupt the next.
@@ -104,7 +105,7 @@ package final class LogUploader {
     package func cut(_ partition: Partition, completion: @escaping CutCompletion) -> Offset? {
         guard let entry = entry(for: partition), uploads(partition) else { return nil }
         partition.tier.holdCompaction(true)
-        entry.holdsRetentionSince = entry.holdsRetentionSince ?? loop.now
+        entry.cutAt = loop.now
         if mayHoldRetention(entry) { partition.tier.holdRetention() }
         (entry.cut, entry.startAtCut) = ((partition.highWatermark, completion), Offset(.max))
         return entry.cut?.end
@@ -138,12 +139,13 @@ package final class LogUploader {
     }
 
     private func mayHoldRetention(_ entry: Entry) -> Bool {
-        loop.now.milliseconds(since: entry.holdsRetentionSince ?? loop.now) < Self.retentionHoldMaxMs
+        entry.retentionWaitedMs + loop.now.milliseconds(since: entry.cutAt) < Self.retentionHoldMaxMs
     }
 
     private func releaseRetention(of entry: Entry) {
         let partition: Partition = entry.partition
-        guard partition.tier.releaseRetention() else { return entry.holdsRetentionSince = nil }
+        guard partition.tier.releaseRetention() else { return entry.retentionWaitedMs = 0 }
+        entry.retentionWaitedMs += loop.now.milliseconds(since: entry.cutAt)
         // The next regular check could meet the next restore point.
         loop.schedule.requestRetention(in: partition)
         loop.after(ms: 0) { [unowned loop] in loop.remoteTier?.localRetentionBlocked(in: partition, upTo: 0) }

@@ -99,7 +99,8 @@ final class PointAssembly {
         let holdsAll = behind.values.contains(.notReady)
         let candidates = logs.filter { key, log in
             (holdsAll || behind[key] != nil) && isTiered(key, in: image)
-                && log.manifest != previous.remote[key]?.manifest
+                && (log.manifest != previous.remote[key]?.manifest
+                    || log.manifest != nil && log.start != previous.remote[key]?.start)
         }
         var hasFailed = false
         let lane = BucketSteps(io: steps.io) { if !exchange(&hasFailed, with: true) { steps.fail($0) } }
@@ -113,7 +114,8 @@ final class PointAssembly {
             // A producer's state expires, so a partition that was held back stays so.
             if delays[key] == .transactions { return hold() }
             lane.onDataLoss { _ in hold() }.run { objects throws(RemoteError) in
-                guard let manifest = log.manifest else { return false }
+                // A purge may have deleted all of it, after a transaction that is held back had read it.
+                guard let manifest = log.manifest ?? previous.remote[key]?.manifest else { return false }
                 return try RemoteIndex(key, manifest, objects).producers().last?.hasTransactions == true
             } then: {
                 $0 ? hold() : proceed()

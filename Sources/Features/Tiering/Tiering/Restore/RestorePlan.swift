@@ -61,6 +61,11 @@ package struct RestorePlan {
                     : "Records of \(names) are past their retention.ms, and are deleted right after the restore, unless a queue holds them. A restore with --keep-expired keeps them."
             )
         }
+        if case let names = stored.oversizedTopics.joined(separator: ", "), !names.isEmpty {
+            warnings.append(
+                "The oldest records of \(names) are beyond their retention.bytes, and are deleted right after the restore. 'topic restore --config retention.bytes=-1' keeps them."
+            )
+        }
         add(stored.sources.map { .remote(.source($0)) })
         add([
             .producerIDsAllocated(

@@ -117,12 +117,14 @@ final class RestorePointCut {
     }
 
     /// - Parameter end: no group is beyond this offset.
+    /// - Parameter atCut: stands in if records were deleted since.
     private func leaveBehind(
-        _ key: TopicIDPartition, end: Offset, deletedLog: RemoteLogState? = nil, _ attempt: Attempt
+        _ key: TopicIDPartition, end: Offset, atCut: RemoteLogState? = nil, _ attempt: Attempt
     ) {
+        var log: RemoteLogState? = loop.image.remote[key]
+        if let atCut, atCut.manifest != nil, log?.start != atCut.start { log = atCut }
         attempt.behind.append(key)
-        attempt.logs.append(
-            .remote(.log(key, (loop.image.remote[key] ?? deletedLog ?? RemoteLogState()).restored(at: end))))
+        attempt.logs.append(.remote(.log(key, (log ?? RemoteLogState()).restored(at: end))))
     }
 
     /// An application deletes its input once its output and its position are safe. The attempt in progress may lack
@@ -268,7 +270,7 @@ final class RestorePointCut {
                 guard attempt.mayBePartial, error.code == .kafkaStorageError || isDeleted else {
                     return fail(attempt, error.message)
                 }
-                leaveBehind(partition.key, end: end, deletedLog: isDeleted ? uploaded : nil, attempt)
+                leaveBehind(partition.key, end: end, atCut: uploaded, attempt)
             case .success(let log):
                 guard log.manifest?.end ?? end == end else {
                     return fail(attempt, "the upload of \(partition.id) has passed its offset")

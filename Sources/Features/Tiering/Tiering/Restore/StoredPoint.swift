@@ -34,15 +34,30 @@ struct StoredPoint {
     /// The topics from which `retention.ms` would delete a segment at once.
     func topicsWithExpiredRecords(at now: Timestamp) -> [String] {
         image.topicsByName.filter { topic in
-            let retentionMs = TopicPolicy.retentionMs { name in
-                image.config(.topic(topic.name))[name] ?? point.defaults.first { $0.name == name }?.value
-            }
+            let retentionMs = TopicPolicy.retentionMs { value(of: $0, in: topic) }
             guard let retentionMs, !topic.isInternal else { return false }
             return (0..<topic.partitionCount).contains {
                 let manifest = image.remote[TopicIDPartition(topic: topic.id, partition: $0)]?.manifest
                 return manifest?.firstTime ?? .max < now.milliseconds - retentionMs
             }
         }.map(\.name)
+    }
+
+    /// Those whose first segment `retention.bytes` deletes at once.
+    var oversizedTopics: [String] {
+        image.topicsByName.filter { topic in
+            guard value(of: "cleanup.policy", in: topic) != "compact",
+                let limit = value(of: "retention.bytes", in: topic).flatMap({ Int64($0) }), limit >= 0
+            else { return false }
+            return (0..<topic.partitionCount).contains {
+                let manifest = image.remote[TopicIDPartition(topic: topic.id, partition: $0)]?.manifest
+                return manifest.map { $0.byteCount - $0.firstBytes >= limit } ?? false
+            }
+        }.map(\.name)
+    }
+
+    private func value(of name: String, in topic: TopicState) -> String? {
+        image.config(.topic(topic.name))[name] ?? point.defaults.first { $0.name == name }?.value
     }
 
     /// What a copy of the topic would lack, though the point is complete.
@@ -87,7 +102,10 @@ struct StoredPoint {
         let delays: [(RestorePoint.Delay, String)] = [
             (.firstUpload, "their first upload had not finished"),
             (.notReady, "they had no leader, or their uploads or commit markers were late"),
-            (.transactions, "their transactions may include a partition that was not ready"),
+            (
+                .transactions,
+                "their transactions may include a partition that was not ready. Input that an application has deleted since then is not in the point either"
+            ),
         ]
         // Its late markers may belong to any topic.
         let transactions: TopicID? = image.topic(named: TopicName.transactionState)?.id
