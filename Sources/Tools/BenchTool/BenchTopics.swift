@@ -48,7 +48,7 @@ struct BenchTopics: ParsableArguments {
         ]
     }
 
-    /// Makes the topics if asked to, and waits until every partition has a leader.
+    /// Makes the topics if asked to, and waits until the leader of every partition serves it.
     /// - Parameter replaces: false keeps existing topics, which another generator may have just created.
     /// - Parameter didCreate: called once topics exist that a later failure would leave behind.
     func prepare(_ connection: ConnectionOptions, replaces: Bool = true, didCreate: () -> Void = {}) throws -> [String] {
@@ -63,7 +63,12 @@ struct BenchTopics: ParsableArguments {
                 guard let topic = view.topics[name], topic.error == .none else { return true }
                 return topic.partitions.isEmpty || topic.partitions.contains { $0.leader == .none }
             }
-            if open.isEmpty { return names }
+            if open.isEmpty {
+                // Metadata names a leader before it has opened its logs. The run itself reports one that never does.
+                _ = try OffsetOperations(session).list(
+                    names.flatMap(view.partitions(of:)), at: ListOffsetsRequest.latest, retries: true, withinMs: 2000)
+                return names
+            }
             for name in open {
                 if let error = view.topics[name]?.error, error.isAuthorizationFailure || error == .invalidTopicException { throw Failure.failed(topicProblem(name, error, nil)) }
             }
@@ -72,6 +77,7 @@ struct BenchTopics: ParsableArguments {
             {
                 throw Failure.failed("topic \(name) does not exist; pass --create-topic to create it")
             }
+            try session.pause()
         }
         throw Failure.failed("some partitions have no leader; run 'needletail cluster status'")
     }
