@@ -28,8 +28,8 @@ final class LeaderSession {
         /// It had all that was committed when the leader answered last.
         fileprivate(set) var hasCaughtUp = false
         fileprivate var stream = StreamState.off
-        /// False after a gap in the offsets, which cannot be told from a lost response.
-        fileprivate var mayPipeline = true
+        /// A gap in the offsets cannot be told from a lost response, so pipelining waits for this many responses without one.
+        fileprivate var gaplessResponsesDue = 0
         /// Not before then, after it has left a replication stream.
         fileprivate var streamsFrom = Instant(nanoseconds: .min)
         /// It has received records on this loop.
@@ -45,6 +45,8 @@ final class LeaderSession {
         /// The next records follow those of the previous response.
         case running
     }
+
+    static let gaplessResponsesMin = 16
 
     let leader: BrokerID
     /// Its copies are behind, and nobody waits for them.
@@ -146,8 +148,13 @@ final class LeaderSession {
     /// - Parameter firstOffset: nil if the response would truncate the log. Only a requested offset may lead to that.
     func accepts(_ key: TopicIDPartition, firstOffset: Offset?, queuedEnd: Offset? = nil, for copy: Copy) -> Bool {
         if copy.stream == .requested { copies[key]?.stream = .running }
-        guard copy.stream == .running, firstOffset != queuedEnd ?? copy.partition.logEnd else { return true }
-        if firstOffset != nil { copies[key]?.mayPipeline = false }
+        guard copy.stream == .running || copy.gaplessResponsesDue > 0 else { return true }
+        if firstOffset == queuedEnd ?? copy.partition.logEnd {
+            if copy.gaplessResponsesDue > 0 { copies[key]?.gaplessResponsesDue -= 1 }
+            return true
+        }
+        if firstOffset != nil { copies[key]?.gaplessResponsesDue = Self.gaplessResponsesMin }
+        guard copy.stream == .running else { return true }
         wantsMore(key)
         return false
     }
@@ -228,7 +235,7 @@ final class LeaderSession {
             copy.isSuspect = false
             copy.toldStart = position.reportedStart
         }
-        if copy.isOffsetDue { copy.stream = copy.mayPipeline && streams(copy.partition) ? .requested : .off }
+        if copy.isOffsetDue { copy.stream = copy.gaplessResponsesDue == 0 && streams(copy.partition) ? .requested : .off }
         let stream: FetchContinuation? = copy.stream == .running ? .progress : copy.stream == .requested && copy.isOffsetDue ? .start : nil
         return ReplicaFetchCall.Entry(
             partition: key, leaderEpoch: position.leaderEpoch, fetchOffset: copy.isOffsetDue || stream != nil ? position.fetchOffset : nil,

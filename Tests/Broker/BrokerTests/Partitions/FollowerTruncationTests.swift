@@ -143,6 +143,8 @@ struct FollowerTruncationTests {
         #expect(try exchange(first).isAccepted == (first == 4))
         let entry = try exchange(4).entry
         #expect(entry.stream == next && entry.fetchOffset == 4)
+        for _ in 0..<LeaderSession.gaplessResponsesMin { #expect(try exchange(4).isAccepted) }
+        #expect(try exchange(4).entry.stream == .progress)
     }
 
     @Test func `a full pipeline still reports progress, without asking for records`() throws {
