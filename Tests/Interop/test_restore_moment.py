@@ -1,5 +1,6 @@
 """A restore point is one moment, and one partition or object does not hold up the rest."""
 
+import re
 import subprocess
 from contextlib import contextmanager
 
@@ -127,6 +128,26 @@ def test_a_partial_point_keeps_purged_transactions_whole(start, bucket):
     eventually(lambda: points(cluster)[-1]["timestamp"] > at, 60, every=0.3)
     restored = restore(cluster, start, bucket)
     assert [restored.values(name) for name in names] == [{0: VALUES}] * 3
+
+
+def test_a_partial_point_names_the_purged_input_and_the_way_to_get_it_back(start, bucket):
+    cluster = start()
+    for name in ("input", "kept", "slow"):
+        cluster.create(name, [[1]], BACKED_UP)
+        cluster.write(name, {0: VALUES})
+    wait_restore_point(cluster)
+    cluster.tool("config", "set", "--cluster", f"{COPY_RATE}=10000")
+    cluster.write("slow", {0: LARGE})
+    eventually(lambda: points(cluster)[-1]["partitionsBehind"], 60, every=0.3)
+    cluster.tool("topic", "trim", "input", "--before", 100, "--yes")
+    at = now_ms()
+    eventually(lambda: points(cluster)[-1]["timestamp"] > at, 60, every=0.3)
+    cluster.crash()
+    restored, source = start(at=bucket.with_name("new")), f"--from=file://{bucket}"
+    said = restored.tool("cluster", "restore", source, code=None)
+    assert "Records of input-0 were deleted" in said
+    restored.tool("topic", "restore", "input", "--as=old", source, "--at", re.search(r"'--at (\d+)'", said)[1])
+    assert restored.values("old") == {0: VALUES}
 
 
 def test_a_topic_restore_names_the_topic_from_before_a_re_creation(start):

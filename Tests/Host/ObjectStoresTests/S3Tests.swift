@@ -96,6 +96,12 @@ struct S3Tests {
         #expect(server.requests.map { $0.hasPrefix("DELETE ") } == [false, true, true])
     }
 
+    @Test func aLockedObjectDoesNotEndTheSingleDeletions() throws {
+        let server = MockServer(.error(400, "NotImplemented"), .error(403, "AccessDenied"), .status(204))
+        #expect(try makeStore(server).failure(.delete(["a", "b"]))?.reason == .refused)
+        #expect(server.requests.count == 3)
+    }
+
     @Test func aListingContinuesAfterEmptyOrIncompletePages() throws {
         let server = MockServer(
             .status(

@@ -25,9 +25,7 @@ package final class LogUploader {
         var cut: (end: Offset, completion: CutCompletion)?
         /// The log's start when the cut's upload began. Retention moves it only if it cannot wait.
         var startAtCut: Offset = Offset(.max)
-        var cutAt: Instant = Instant(nanoseconds: 0)
-        /// The duration of the cuts before this one, as long as retention has waited for each.
-        var retentionWaitedMs: Int64 = 0
+        var hold: RetentionHold = RetentionHold()
         /// The version of a compacted log that was last compared with its backup.
         var compared: (cuts: Int, start: Offset) = (-1, 0)
         /// A compaction has interrupted the last upload, and must not interrupt the next.
@@ -43,7 +41,6 @@ package final class LogUploader {
 
     private static let uploadsMax: Int = 64
     private static let backlogUploadsMax: Int = 16
-    private static let retentionHoldMaxMs: Int64 = 300_000
     private static let backlogSegments: Int = 2
     /// A restore point does not wait for a partition that has failed more often in a row.
     private static let cutFailuresMax: Int = 2
@@ -74,7 +71,7 @@ package final class LogUploader {
 
     package func check(_ partition: Partition, dueEnd: Offset = 0) {
         guard let entry = entry(for: partition) else { return }
-        if entry.cut != nil, !mayHoldRetention(entry) { releaseRetention(of: entry) }
+        if entry.hold.isOverdue(at: loop.now) { releaseRetention(of: entry) }
         entry.dueEnd = max(
             entry.dueEnd, reuploads.isPending(for: partition) ? partition.highWatermark : dueEnd)
         if partition.tier.lagBytes == 0 {
@@ -100,20 +97,30 @@ package final class LogUploader {
 
     // MARK: - Restore points
 
+    /// From the time of a point until the partition's upload for it ends.
+    package func holdRetention(of partition: Partition) {
+        guard let entry = entry(for: partition) else { return }
+        entry.hold.begin(at: loop.now)
+        if !entry.hold.isOverdue(at: loop.now) { partition.tier.holdRetention() }
+    }
+
     /// Takes the partition's high watermark as its offset. Later compaction or retention could remove the values at that offset.
     /// - Returns: nil if the partition does not upload. `completion` is not called then.
     package func cut(_ partition: Partition, completion: @escaping CutCompletion) -> Offset? {
         guard let entry = entry(for: partition), uploads(partition) else { return nil }
         partition.tier.holdCompaction(true)
-        entry.cutAt = loop.now
-        if mayHoldRetention(entry) { partition.tier.holdRetention() }
+        holdRetention(of: partition)
         (entry.cut, entry.startAtCut) = ((partition.highWatermark, completion), Offset(.max))
         return entry.cut?.end
     }
 
     package func uploadCuts() {
         for key in entries.keys.sorted() {
-            guard let entry = entries[key], let cut = entry.cut else { continue }
+            guard let entry = entries[key] else { continue }
+            guard let cut = entry.cut else {
+                releaseRetention(of: entry)
+                continue
+            }
             (entry.dueEnd, entry.dirtySince) = (max(entry.dueEnd, cut.end), nil)
             entry.startAtCut = entry.partition.tier.logStart
             advance(entry)
@@ -121,9 +128,9 @@ package final class LogUploader {
     }
 
     package func cancelCuts() {
-        for entry in entries.values where entry.cut.take() != nil {
+        for (_, entry) in entries.sorted(by: { $0.key < $1.key }) {
             // A long upload is not started again.
-            if entry.isBusy { entry.wasOvertaken = true }
+            if entry.cut.take() != nil, entry.isBusy { entry.wasOvertaken = true }
             release(entry)
         }
     }
@@ -138,14 +145,11 @@ package final class LogUploader {
         releaseRetention(of: entry)
     }
 
-    private func mayHoldRetention(_ entry: Entry) -> Bool {
-        entry.retentionWaitedMs + loop.now.milliseconds(since: entry.cutAt) < Self.retentionHoldMaxMs
-    }
-
     private func releaseRetention(of entry: Entry) {
         let partition: Partition = entry.partition
-        guard partition.tier.releaseRetention() else { return entry.retentionWaitedMs = 0 }
-        entry.retentionWaitedMs += loop.now.milliseconds(since: entry.cutAt)
+        let hasWaited: Bool = partition.tier.releaseRetention()
+        entry.hold.end(at: loop.now, hasDelayedRetention: hasWaited)
+        guard hasWaited else { return }
         // The next regular check could meet the next restore point.
         loop.schedule.requestRetention(in: partition)
         loop.after(ms: 0) { [unowned loop] in loop.remoteTier?.localRetentionBlocked(in: partition, upTo: 0) }

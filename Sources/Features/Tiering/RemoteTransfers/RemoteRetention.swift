@@ -106,12 +106,6 @@ package final class RemoteRetention {
     }
 
     package func trim(_ partition: Partition, to start: Offset) {
-        // Another broker may already have taken a restore point's offsets. The next check repeats this.
-        if let phase = loop.image.remote.schedule.phase, phase != .uploading, phase != .writing,
-            partition.disk.standing != .full
-        {
-            return
-        }
         guard let epoch = partition.epochLed, start > partition.tier.logStart,
             start <= partition.highWatermark, !partition.tier.defersRetention()
         else { return }

@@ -63,14 +63,24 @@ struct S3Store {
             // Some stores lack DeleteObjects, and a policy can deny it alone. If the time runs out here, the next
             // collection lists only the keys that are left.
             guard error.reason == .refused else { throw error }
-            for key in keys {
-                do throws(ObjectError) {
-                    _ = try send(S3Client.Call(method: "DELETE", key: root + key))
-                } catch {
-                    guard error.reason == .notFound else { throw error }
-                }
+            try deleteSingly(keys)
+        }
+    }
+
+    /// A locked object does not keep the others. Many refusals in a row mean that the store permits no deletion.
+    private func deleteSingly(_ keys: [String]) throws(ObjectError) {
+        var refusals: (first: ObjectError?, inARow: Int) = (nil, 0)
+        for key in keys where refusals.inARow < 16 {
+            do throws(ObjectError) {
+                _ = try send(S3Client.Call(method: "DELETE", key: root + key))
+                refusals.inARow = 0
+            } catch {
+                if error.reason == .notFound { continue }
+                guard error.reason == .refused else { throw error }
+                refusals = (refusals.first ?? error, refusals.inARow + 1)
             }
         }
+        if let error = refusals.first { throw error }
     }
 
     private func list(_ prefix: String, after: String?) throws(ObjectError) -> ObjectResponse {

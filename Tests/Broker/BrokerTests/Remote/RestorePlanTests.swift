@@ -47,4 +47,15 @@ struct RestorePlanTests {
         for case .configSet(_, "retention.ms", let value) in plan.steps.joined() { values.append(value) }
         #expect(values == [retentionMs, retentionMs])
     }
+
+    @Test(arguments: [("0", ["a"]), ("1", []), ("-1", [])])
+    func `a point names the topics that their size limit will trim`(limit: String, names: [String]) {
+        let original = configs(
+            topic("a", id: 1, retentionMs: "-1") + [
+                .configSet(.topic("a"), name: "retention.bytes", value: limit)
+            ])
+        let stored = StoredPoint(
+            history: history, url: nil, name: "point", point: RestorePoint(original), image: original.image)
+        #expect(stored.oversizedTopics == names)
+    }
 }

@@ -16,8 +16,8 @@ final class RestorePointCut {
         let id: Int64
         var phase: RestoreSchedule.Phase?
         var logs: [MetadataRecord] = []
-        /// The partitions that still upload, with their offsets.
-        var pending: [TopicIDPartition: Offset] = [:]
+        /// The partitions that still upload, with their offsets and what was uploaded before.
+        var pending: [TopicIDPartition: (end: Offset, uploaded: RemoteLogState?)] = [:]
         /// Those that the point does not wait for.
         var behind: [TopicIDPartition] = []
         /// The point is so late that it does not fail for a partition that is not ready.
@@ -85,7 +85,10 @@ final class RestorePointCut {
         else { return fail(attempt, "it was starting") }
         attempt.phase = phase
         switch phase {
-        case .holdingCommits: holdCommits(attempt)
+        case .holdingCommits:
+            loop.schedule.partitions { topics[$0.topicID]?.config.log.tiering != nil && $0.isLed }
+                .forEach(uploader.holdRetention)
+            holdCommits(attempt)
         case .groups: cut(loop.image.topic(named: TopicName.consumerOffsets).map { [$0] } ?? [], attempt)
         case .queues: cut(loop.image.topic(named: TopicName.shareGroupState).map { [$0] } ?? [], attempt)
         case .data: cut(loop.image.topicsByName.filter { !$0.isInternal }, attempt)
@@ -112,7 +115,9 @@ final class RestorePointCut {
         if current === attempt { uploader.forgetFormerPartitions() }
         guard current === attempt, !attempt.hasFailed, !Canary.waitsForEveryUpload.isChosen else { return }
         uploader.cancelCuts()
-        for (key, end) in exchange(&attempt.pending, with: [:]) { leaveBehind(key, end: end, attempt) }
+        for (key, cut) in exchange(&attempt.pending, with: [:]) {
+            leaveBehind(key, end: cut.end, atCut: cut.uploaded, attempt)
+        }
         finishIfUploaded(attempt)
     }
 
@@ -279,7 +284,7 @@ final class RestorePointCut {
             }
             finishIfUploaded(attempt)
         }
-        attempt.pending[partition.key] = end
+        attempt.pending[partition.key] = end.map { ($0, uploaded) }
         // The new cluster continues at this offset without the records, so that no group is ahead of the log.
         if end == nil { add(partition.tier.log ?? RemoteLogState(), end: partition.logEnd) }
     }
