@@ -23,7 +23,9 @@ extension Activity {
 
     private func excludes(_ other: Activity) -> Bool {
         switch kind {
-        case .feature, .storeFault, .request: false
+        case .feature, .request: false
+        // The store recovers between two faults.
+        case .storeFault: other.kind == .storeFault
         case .randomFault: isOne(of: "rot") && other.isOne(of: "membership")
         case .command: other.kind == .command || other.kind == .phase
         case .operatorFault: operatorFaultExcludes(other)

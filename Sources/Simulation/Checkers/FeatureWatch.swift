@@ -36,7 +36,9 @@ struct FeatureWatch {
         case .forwarding:
             cluster.kafka.options.isBalanced ? kafka.produced + (cluster.shares?.deliveryCount ?? 0) : 0
         case .applications: cluster.applications?.progress ?? 0
-        case .separateControllers: cluster.controllerOnlyCount > 0 ? kafka.answered : 0
+        case .separateControllers:
+            cluster.controllerOnlyCount > 0
+                ? logs.reduce(kafka.answered + cluster.workload.counters.written) { $0 + Int($1.end) } : 0
         }
     }
 }

@@ -20,7 +20,8 @@ extension SimulationOptions {
         case .topicChanges: workload.kafka.clients > 0 && workload.kafka.deletes
         case .groups: workload.kafka.workers > 0
         case .transactions:
-            workload.kafka.transactors > 0 || hasTopic() && workload.topics.transactionalProducers > 0
+            liveness.isEnabled || workload.kafka.transactors > 0
+                || hasTopic() && workload.topics.transactionalProducers > 0
         case .queues: workload.shares.isEnabled
         case .compaction: hasTopic(where: \.isCompacted)
         case .retention: hasTopic { $0.retentionMs > 0 || $0.retentionBytes > 0 }
@@ -33,6 +34,10 @@ extension SimulationOptions {
         case .separateControllers: hasSeparateControllers
         case .applications: runsApplications
         }
+    }
+
+    private var usesCoordinators: Bool {
+        [.groups, .transactions, .queues, .schemas, .applications].contains(where: uses)
     }
 
     private func reaches(_ event: TieringEvent) -> Bool {
@@ -76,7 +81,14 @@ extension SimulationOptions {
 
     private func applies(_ action: OperatorAction) -> Bool {
         switch action {
-        case .drain, .rebalance, .status, .canStop, .deleteProtected: true
+        case .status, .canStop, .deleteProtected: true
+        // These count only if they move a replica.
+        case .drain:
+            brokerRoleCount
+                > max(workload.topics.replicas.upperBound, workload.kafka.replicas, usesCoordinators ? 3 : 1)
+        case .rebalance:
+            hasTopic() && brokerRoleCount > workload.topics.replicas.lowerBound
+                && workload.topics.actions.contains(.reassign)
         case .reassign, .moveLog, .elect, .alterConfig: hasTopic()
         case .mirror, .promote: hasTopic() && workload.topics.actions.contains(.mirror)
         case .trim: hasTopic(where: \.isTrimmed)
