@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import IO
 
 from runner.table import Figures, latencies
 
@@ -40,10 +41,10 @@ def command_cost(*words: object) -> tuple[float, float, float]:
 
 
 @contextmanager
-def background(*words: object, piped: bool = False) -> Iterator[subprocess.Popen[str]]:
+def background(*words: object, piped: bool = False, stderr: IO[str] | None = None) -> Iterator[subprocess.Popen[str]]:
     """Kills the process at the end of the block."""
     stream = subprocess.PIPE if piped else subprocess.DEVNULL
-    with subprocess.Popen([str(word) for word in words], stdin=stream, stdout=stream, text=True) as process:
+    with subprocess.Popen(list(map(str, words)), stdin=stream, stdout=stream, stderr=stderr, text=True) as process:
         try:
             yield process
         finally:

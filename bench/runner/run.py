@@ -56,6 +56,13 @@ class Run(ExitStack):
             raise Unavailable("set KAFKA_HOME to a distribution of Kafka 4.2 or later, or pass --kafka")
         return self.options.kafka
 
+    @property
+    def steady_roles(self) -> dict[str, Any]:
+        """Broker properties for a load that fails if a leader moves. Only a smoke run shares a busy machine."""
+        from cluster import STEADY_ROLES  # It needs packages, and --help must not.
+
+        return STEADY_ROLES if self.options.is_smoke else {}
+
     def pick(self, full: T, smoke: T) -> T:
         return smoke if self.options.is_smoke else full
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Self
 
+from broker import eventually
 from runner import machine
 from runner.launcher import Side
 from runner.table import Figures
@@ -69,6 +70,15 @@ class Target:
         options = [f"--config={name}={value}" for name, value in config.items()]
         machine.output(*self.command(f"topic create {topic} --partitions={partitions}"), *options)
         time.sleep(1 if self.side.is_kafka else 0)  # Kafka responds before its brokers know the topic.
+        if self.cluster and len(self.cluster.servers) > 1:
+            eventually(lambda: self._is_known(topic), 60, what=f"{topic} on every broker")
+
+    def _is_known(self, topic: str) -> bool:
+        from share_wire import call  # It needs packages, and --help must not.
+
+        responses = (call(server, "Metadata", 12, topics=[{"name": topic}], allowAutoTopicCreation=False)
+                     for server in self.cluster.servers if server.is_alive())
+        return not any(response["topics"][0]["errorCode"] for response in responses)
 
     @contextmanager
     def topic(self, partitions: int, config: dict[str, Any] | None = None) -> Iterator[str]:

@@ -1,6 +1,7 @@
 """A cluster that grows under load."""
 
 import json
+import re
 import signal
 import time
 from collections import Counter
@@ -26,7 +27,7 @@ def grow(target: Target, load: str) -> tuple[Result, float]:
     """Starts two brokers. Returns the load's result, and the seconds until they have their share of the topic."""
     def is_balanced() -> bool:
         if producer.poll() is not None:
-            raise RuntimeError(f"the producers exited with status {producer.returncode}")
+            raise RuntimeError(f"the producers exited with status {producer.returncode}:\n{log.read_text()[-2000:]}")
         if metric(target.server, "cluster_balancer_pending_partitions"):
             return False
         partitions = admin.list_topics(TOPIC, 30).topics[TOPIC].partitions.values()
@@ -34,8 +35,10 @@ def grow(target: Target, load: str) -> tuple[Result, float]:
         return len(counts) == 5 and max(counts) - min(counts) <= 1 and sum(counts) == 3 * len(partitions)
 
     admin, added = AdminClient(target.settings), [target.cluster.add() for _ in range(2)]
-    command = target.command(f"bench {load} --duration={2 * GROWTH_SECONDS_MAX}s --json=-")
-    with machine.background("env", "--default-signal", *command, piped=True) as producer:
+    command = target.command(f"bench {load} --duration={2 * GROWTH_SECONDS_MAX}s --progress --json=-")
+    log = target.cluster.directory / "producers.log"
+    with (log.open("w") as stderr,
+          machine.background("env", "--default-signal", *command, piped=True, stderr=stderr) as producer):
         began = time.monotonic()
         for server in added:
             server.properties = target.server.properties | server.properties
@@ -45,6 +48,8 @@ def grow(target: Target, load: str) -> tuple[Result, float]:
             server.wait_ready(60)
         eventually(is_balanced, GROWTH_SECONDS_MAX, 0.5, "an even spread over five brokers")
         seconds = time.monotonic() - began
+        # A run that is interrupted before its first acknowledgement has no latencies.
+        eventually(lambda: re.search("measuring: [1-9]", log.read_text()), 60, what="an acknowledged record")
         producer.send_signal(signal.SIGINT)
         return json.loads(producer.communicate(timeout=60)[0]), seconds
 

@@ -78,7 +78,7 @@ def distance(run: Run, round_trips: Sequence[int] = (0, 20, 70), seconds: float 
             cluster.add_round_trip(cluster.servers[0], round_trip)
         figures = {"plain TCP, MB/s": plain_tcp(run, cluster, warm_up, seconds)}
         # With fewer in sync, the result could be that of one follower.
-        with run.start(cluster, side, {"min.insync.replicas": 3}) as target:
+        with run.start(cluster, side, run.steady_roles | {"min.insync.replicas": 3}) as target:
             cluster.create("far", [[1, 2, 3]])
             quiet = target.bench(f"{load} --like-client --producers=10 --linger-ms=0 --rate=200")["latencyMs"]
             figures["replicated, MB/s"] = target.bench(f"{load} --producers=8 --batch-bytes=512KiB")["mbPerSecond"]

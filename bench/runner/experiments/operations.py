@@ -69,7 +69,7 @@ def failover(run: Run, kills: int = 30, down_seconds: float = 1, producer_proper
 @experiment(2, {"gigabytes": 0.001})
 def reassignment(run: Run, gigabytes: float = 5, throttle: str = "") -> None:
     """Produce latency at 2,000 records/s while replicas of 100 partitions move. The size counts all replicas."""
-    target, rate = run.start(3), f" --rate={throttle}" if throttle else ""
+    target, rate = run.start(3, properties=run.steady_roles), f" --rate={throttle}" if throttle else ""
     target.create("steady", PARTITIONS)
     target.bench(f"produce --create-topic --partitions={run.pick(100, 2)} --records={int(gigabytes * 1e9 / 3072) + 1}")
     target.cluster.add().start(60)

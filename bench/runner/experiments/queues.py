@@ -81,7 +81,7 @@ def scheduled_tasks(run: Run, brokers: int = 1, tasks: int = 1_000_000, spread: 
         with run.start(brokers, side) as target:
             target.bench(f"{QUEUE} --tasks=100")
             target.reset_peak_memory()
-            idle, options = target.memory_mb(), f"--tasks={tasks} --delay={run.pick(15, 1)}s --spread={spread}s"
+            idle, options = target.memory_mb(), f"--tasks={tasks} --delay={run.pick(15, 5)}s --spread={spread}s"
             late = target.bench(f"{QUEUE} --workers=16 {options}")["latencyMs"]
             figures = {f"{name} ms": late[name] for name in ("p50", "p99", "max")}
             run.table.add(f"{tasks:,} tasks", figures | {"additional MB": target.memory_mb("VmHWM") - idle}, side.name)

@@ -63,7 +63,8 @@ def measure(run: Run, target: Target, shape: Shape, topic: str, case: str) -> tu
 
 def warm_clusters(run: Run, brokers: int, seconds: float | None = None) -> list[Target]:
     """The load warms up Kafka's JIT compiler, and lets a journal reach its full size."""
-    targets = [run.start(brokers, side, RETENTION_CHECKS) for side in run.sides(*run.cases(KAFKA, CACHING))]
+    properties = RETENTION_CHECKS | run.steady_roles
+    targets = [run.start(brokers, side, properties) for side in run.sides(*run.cases(KAFKA, CACHING))]
     for target in targets:
         total = run.pick(72 if target.side.is_kafka else 9, 0) if seconds is None else seconds
         for name in ("default", "keyed", "steady") if total else ():
@@ -159,7 +160,8 @@ def sustained(run: Run, shapes: Sequence[str] = FIXED_RATE, brokers: int = 3, ro
     Segments roll after at most a fifth of the run, and are deleted a fifth later.
     """
     targets, fifth = warm_clusters(run, brokers), max(2, round(seconds * 200))
-    config = {"segment.ms": fifth, "segment.jitter.ms": fifth // 2, "retention.ms": fifth}
+    # In a smoke run, retention after a fifth could overtake a delayed consumer.
+    config = {"segment.ms": fifth, "segment.jitter.ms": fifth // 2, "retention.ms": run.pick(fifth, 60_000)}
     for name in shapes:
         shape = Shape(name, f"{seconds * 1000:.0f}ms", run.pick("", "0s"))
         for target in run.alternate(targets, rounds):

@@ -34,7 +34,7 @@ def matrix(run: Run, gigabytes: float = 2, rounds: int = 3) -> None:
 @experiment(3)
 def replicated(run: Run, seconds: float = 5, rounds: int = 1) -> None:
     """The limits of three brokers with three replicas and prebuilt batches."""
-    targets = [run.start(3, side) for side in run.cases(*run.sides(CACHING))]
+    targets = [run.start(3, side, run.steady_roles) for side in run.cases(*run.sides(CACHING))]
     end = f"--idempotent --warmup=1s --duration={seconds}s" + run.pick("", " --records=1000")
     produce_matrix(run, targets, [6, 100], rounds, {1024: end, 100: end})
 

@@ -165,8 +165,9 @@ def soak(run: Run, minutes: float = 120, interval: float = 60, churn: Sequence[s
     """The resources of each of three brokers under light, steady churn. Growth is that of the run's second half.
     Every name is used once, and is deleted or expires within minutes. SIGINT ends the run early, with a report.
     """
-    cluster = run.start(Cluster(run.directory), properties=SHORT_EXPIRY).cluster
+    cluster = run.start(Cluster(run.directory), properties=SHORT_EXPIRY | run.steady_roles).cluster
     cluster.create(TOPIC)
+    cluster.wait_ready()
     load, cycles, failures, history = Churn(cluster), Counter[str](), Counter[str](), dict[float, list[Figures]]()
 
     def cycle(kind: str) -> None:
