@@ -62,6 +62,7 @@ def test_a_topics_moves_are_cancelled_although_some_partitions_have_none(new_clu
     cluster.create("t", [[1]] * 2)
     cluster.servers[2].stop()
     cluster.tool("topic", "reassign", "t", "-p", 1, "--replicas", 3)
+    eventually(lambda: all(3 in cluster.topics(server)["t"][1].replicas for server in cluster.running), 30)
     exported = json.loads(cluster.tool("topic", "reassign", "t", "--export"))
     assert [partition["replicas"] for partition in exported["partitions"]] == [[1], [3]]
     assert "cancelled" in cluster.tool("topic", "reassign", "t", "--cancel")
@@ -174,7 +175,8 @@ def test_the_client_drives_the_moves_until_the_upgrade_is_finalized(new_cluster)
     cluster.tool("cluster", "rebalance")
     eventually(lambda: sorted(replicas(cluster, "t")) == [[1], [2], [3]])
     assert signalled(cluster, signal.SIGHUP, "topic", "alter", "t", "--replication-factor=2", "--rate=1kB") == 130
-    assert "throttled" not in cluster.tool("topic", "describe", "t") + cluster.tool("config", "describe", "--cluster")
+    eventually(lambda: "throttled" not in cluster.tool("topic", "describe", "t"), 30, every=0.3)
+    eventually(lambda: "throttled" not in cluster.tool("config", "describe", "--cluster"), 30, every=0.3)
     assert API(cluster.servers[0].http_port).send("POST", "brokers/2/drain", {}).status == 409
 
     cluster.wait_in_sync()

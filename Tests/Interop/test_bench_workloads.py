@@ -51,7 +51,8 @@ def output(*words, code=0):
 def test_every_group_of_every_topic_reads_and_commits_each_record(bootstrap, tmp_path, protocol):
     (tmp_path / "value.data").write_text("v" * 100)
     shape = {"topics": 2, "subscriptionsPerTopic": 2, "consumerPerSubscription": 2, "keyDistributor": "KEY_ROUND_ROBIN"}
-    workload = workload_file(tmp_path, payloadFile="value.data", **shape)
+    # Only the commits that complete within the duration are counted.
+    workload = workload_file(tmp_path, payloadFile="value.data", producerRate=20, testDurationMinutes=0.1, **shape)
     files = ("--driver", driver_file(tmp_path, bootstrap, protocol=protocol), "--omb-result", tmp_path / "omb.json")
     result = json.loads(output("bench", "run", workload, *files, "--keep-topics", "--json=-"))
     assert (result["books"]["scheduled"], result["books"]["received"], result["latencyMs"]["count"]) == (120, 240, 240)
