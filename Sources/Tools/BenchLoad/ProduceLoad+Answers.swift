@@ -13,6 +13,9 @@ extension ProduceLoad {
                 if response.errorCode == 0 {
                     identity = .given(id: response.producerId)
                     for index in targets.indices { (targets[index].epoch, targets[index].sequence) = (response.producerEpoch, 0) }
+                } else if ErrorCode.of(response.errorCode) == .coordinatorLoadInProgress {
+                    // A broker responds so until it has a block of producer ids.
+                    (identity, pauses[BrokerID.none]) = (.none, now.adding(milliseconds: 100))
                 } else {
                     failed(reply.token, ErrorCode.of(response.errorCode).name, at: now)
                 }

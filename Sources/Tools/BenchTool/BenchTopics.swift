@@ -57,7 +57,7 @@ struct BenchTopics: ParsableArguments {
             for name in replaces ? try delete(session) : [] { complain("warning: --create-topic deleted the existing topic \(name)") }
             for batch in batches { try create(batch, session, replaces: replaces, didCreate) }
         }
-        for _ in 0..<100 {
+        for attempt in 0..<100 {
             let view = try session.refresh(topics: names)
             let open = names.filter { name in
                 guard let topic = view.topics[name], topic.error == .none else { return true }
@@ -72,7 +72,8 @@ struct BenchTopics: ParsableArguments {
             for name in open {
                 if let error = view.topics[name]?.error, error.isAuthorizationFailure || error == .invalidTopicException { throw Failure.failed(topicProblem(name, error, nil)) }
             }
-            if !createTopic,
+            // This broker may not know yet of a topic that was just created.
+            if !createTopic, attempt >= 10,
                 let name = open.first(where: { view.topics[$0]?.error == .unknownTopicOrPartition })
             {
                 throw Failure.failed("topic \(name) does not exist; pass --create-topic to create it")
