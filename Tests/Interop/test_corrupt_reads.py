@@ -1,10 +1,62 @@
-"""A consumer that verifies no checksums, as librdkafka by default, never gets a corrupt record."""
+"""A corrupt batch reaches neither a consumer that verifies no checksums, as librdkafka by default, nor another copy."""
 
 from pathlib import Path
 
+import pytest
+
 from broker import eventually
-from cluster import logged
+from cluster import STEADY_ROLES, logged
+from share_wire import call
 from wire import FETCH, Connection, batch, fetch_body, frame
+
+COUNT, ONE = 150, batch([b"value"])
+NO_SCRUB = {"log.scrub.interval.ms": 0}
+# The batch, the byte and the bit. The checksum covers none of these, and a log remembers where its last 128 batches are.
+FLIPS = {"offset": (20, 7, 64), "last-offset": (149, 5, 16), "epoch": (149, 13, 16), "length": (140, 9, 16)}
+
+
+def stored(directory):
+    return min(directory.glob("*.log")).read_bytes()[:COUNT * len(ONE)]
+
+
+def write_and_flip(server, topic, directory, index, byte, bit):
+    """Returns the segment's intact bytes."""
+    with Connection(server.address) as link:
+        assert [link.produce(topic, 0, ONE)[0] for _ in range(COUNT)] == [0] * COUNT
+    eventually(lambda: stored(directory).count(b"value") == COUNT, 60, what="the write of the segment")
+    intact, position = stored(directory), index * len(ONE) + byte
+    with min(directory.glob("*.log")).open("r+b") as segment:
+        segment.seek(position)
+        segment.write(bytes([intact[position] ^ bit]))
+    return intact
+
+
+def test_a_follower_copies_no_corrupt_batch_header(new_cluster):
+    cluster = new_cluster(3, NO_SCRUB | STEADY_ROLES).start()
+    for name in FLIPS:
+        cluster.create(name, [[1, 2, 3]])
+    cluster.wait_in_sync()
+    leader, _, follower = cluster.servers
+    follower.stop()
+    intact = {name: write_and_flip(leader, name, leader.partition_directory(name, 0), *flip) for name, flip in FLIPS.items()}
+    follower.start()
+    cluster.wait_in_sync(90)
+    cluster.stop()
+    for server in (leader, follower):
+        assert [name for name in FLIPS if stored(server.partition_directory(name, 0)) != intact[name]] == []
+
+
+@pytest.mark.parametrize("name", FLIPS)
+def test_a_move_between_directories_stops_at_a_corrupt_batch_header(new_cluster, tmp_path, name):
+    directories = [tmp_path / "a", tmp_path / "b"]
+    cluster = new_cluster(1, NO_SCRUB | {"log.dirs": ",".join(map(str, directories))}).start()
+    cluster.create("t")
+    server = cluster.servers[0]
+    target, source = sorted(directories, key=lambda path: (path / "t-0").exists())
+    write_and_flip(server, "t", source / "t-0", *FLIPS[name])
+    call(server, "AlterReplicaLogDirs", 2, dirs=[{"path": str(target), "topics": [{"name": "t", "partitions": [0]}]}])
+    eventually(lambda: logged(server, "could not be moved"), 60)
+    assert stored(source / "t-0").count(b"value") == COUNT
 
 
 def test_a_flipped_bit_in_an_old_segment_is_repaired_before_it_is_served(new_cluster):

@@ -131,7 +131,9 @@ extension Partition {
         do throws(LogError) {
             switch try reader.locate(
                 from: offset, maxBytes: maxBytes, bound: bound, minOneBatch: minOneBatch, tellsAborted: isolation == .readCommitted,
-                skipsUnreadable: isolation != .logEnd, verifies: isolation != .logEnd)
+                skipsUnreadable: isolation != .logEnd, verifies: isolation != .logEnd,
+                // What a follower has missed may have been on the disk for long, and it cannot tell a corrupt offset from a gap.
+                checksEnd: isolation == .logEnd && offset < highWatermark)
             {
             case .nothing: break
             case .slice(let slice): read.slice = slice

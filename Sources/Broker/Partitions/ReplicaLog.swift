@@ -144,9 +144,13 @@ struct ReplicaLog {
         guard let target else { return nil }
         let before = (log.endOffset, log.sizeBytes)
         var result = Appended()
-        do {
-            result.isPartial =
-                try log.appendAsFollower(records, to: target, now: now).byteCount < records.count
+        do throws(LogError) {
+            let count = try log.appendAsFollower(records, epochMax: epoch, to: target, now: now).byteCount
+            // A leader sends its first batch whole.
+            if count == 0, !records.isEmpty {
+                throw .unfitting("the batch at offset \(before.0) has an invalid length")
+            }
+            result.isPartial = count < records.count
         } catch {
             return Appended(failure: partition.failure(error))
         }

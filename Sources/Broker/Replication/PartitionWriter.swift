@@ -221,15 +221,18 @@ package final class PartitionWriter {
     }
 
     private func completeCommits(on partition: Partition) {
+        let wasLed: Bool = partition.isLed
         // A partition that is closed for a log move still leads, and completes its commits.
-        if !partition.isLed, let refusal = partition.refusalToWrite(inSyncMin: 0) {
+        if !wasLed, let refusal = partition.refusalToWrite(inSyncMin: 0) {
             // The move takes the log as soon as it is committed, which may be before this loop is woken.
             if partition.isClosedForMove { commits.complete(on: partition, partition.committed) }
             return commits.failAll(on: partition, refusal.code, refusal.message)
         }
         let committed = partition.committed
         commits.complete(on: partition, committed)
-        guard commits.hasWaits(on: partition), partition.await(by: loop.id) != committed.highWatermark else {
+        guard commits.hasWaits(on: partition),
+            partition.await(by: loop.id) != committed.highWatermark || wasLed && !partition.isLed
+        else {
             return
         }
         // Through the mailbox, so that a busy writer on another loop cannot keep this loop here.

@@ -70,14 +70,16 @@ extension Log {
     }
 
     /// Appends a leader's batches unchanged, up to the first one that is incomplete or invalid.
+    /// - Parameter epochMax: a batch of a later leader epoch is corrupt.
     /// - Throws: `unfitting` if the first batch is corrupt or does not continue this log.
     package func appendAsFollower(
-        _ bytes: UnsafeRawBufferPointer, to target: AppendTarget = .file, now: Timestamp
+        _ bytes: UnsafeRawBufferPointer, epochMax: LeaderEpoch = LeaderEpoch(.max),
+        to target: AppendTarget = .file, now: Timestamp
     )
         throws(LogError)
         -> FollowerAppend
     {
-        var next = try Self.validHeader(in: bytes, at: 0, logEnd: endOffset)
+        var next = try Self.validHeader(in: bytes, at: 0, logEnd: endOffset, epochMax: epochMax)
         let first = next.map { Offset($0.baseOffset) } ?? endOffset
         var (position, maxTimestamp) = (0, Int64(-1))
         do {
@@ -93,7 +95,8 @@ extension Log {
                         position + batch.count, max(maxTimestamp, header.maxTimestamp)
                     )
                     // An invalid batch is the first of the next fetch, and is reported then.
-                    next = try? Self.validHeader(in: bytes, at: position, logEnd: endOffset)
+                    next = try? Self.validHeader(
+                        in: bytes, at: position, logEnd: endOffset, epochMax: epochMax)
                 }
             }
         } catch {
@@ -104,9 +107,13 @@ extension Log {
             maxTimestamp: Timestamp(milliseconds: maxTimestamp))
     }
 
-    package func appendAsFollower(_ bytes: [UInt8], now: Timestamp) throws(LogError) -> FollowerAppend {
+    package func appendAsFollower(_ bytes: [UInt8], epochMax: LeaderEpoch = LeaderEpoch(.max), now: Timestamp)
+        throws(LogError) -> FollowerAppend
+    {
         let outcome: Result<FollowerAppend, LogError> = bytes.withUnsafeBytes { bytes in
-            do throws(LogError) { return .success(try appendAsFollower(bytes, now: now)) } catch {
+            do throws(LogError) {
+                return .success(try appendAsFollower(bytes, epochMax: epochMax, now: now))
+            } catch {
                 return .failure(error)
             }
         }
@@ -114,7 +121,9 @@ extension Log {
     }
 
     /// Nil if the batch is incomplete, as the last one of a fetch may be.
-    private static func validHeader(in bytes: UnsafeRawBufferPointer, at position: Int, logEnd: Offset)
+    private static func validHeader(
+        in bytes: UnsafeRawBufferPointer, at position: Int, logEnd: Offset, epochMax: LeaderEpoch
+    )
         throws(LogError) -> BatchHeader?
     {
         let (available, magicPosition) = (bytes.count - position, 16)
@@ -127,6 +136,16 @@ extension Log {
         }
         guard header.baseOffset >= logEnd.value, header.lastOffsetDelta >= 0 else {
             throw .unfitting("offset \(header.baseOffset) does not follow \(logEnd.value - 1)")
+        }
+        // No checksum covers the leader epoch or the base offset.
+        guard header.partitionLeaderEpoch <= epochMax.value else {
+            throw .unfitting("the batch at offset \(header.baseOffset) has a later epoch than its leader")
+        }
+        if header.baseOffset > logEnd.value, header.sizeInBytes < available,
+            let next = try? BatchHeader(bytes.bytes, at: position + header.sizeInBytes),
+            next.baseOffset <= header.lastOffset
+        {
+            throw .unfitting("the batch after offset \(logEnd.value - 1) overlaps its successor")
         }
         guard
             batchChecksumHolds(

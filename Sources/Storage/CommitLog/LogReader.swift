@@ -59,9 +59,10 @@ package final class LogReader: Sendable {
     /// - Throws: `offsetOutOfRange`; `stale` while the log begins anew, and once it is closed.
     /// - Parameter tellsAborted: the slice says which of its transactions were aborted.
     /// - Parameter skipsUnreadable: for consumers. Skips batches that await repair, and leading empty batches.
+    /// - Parameter checksEnd: checks the offsets of the last batch in the file, even if it is a recent one.
     package func locate(
         from: Offset, maxBytes: Int, bound: Offset, minOneBatch: Bool, tellsAborted: Bool = false, skipsUnreadable: Bool = false,
-        verifies: Bool = false
+        verifies: Bool = false, checksEnd: Bool = false
     ) throws(LogError) -> Located {
         try view.withLock { view throws(LogError) in
             guard view.isOpen else { throw .stale }
@@ -79,7 +80,7 @@ package final class LogReader: Sendable {
                 wanted.tellsAborted = tellsAborted
                 return .lookUp(LogLookUp(reader: self, disk: disk, wanted: wanted, segment: nil, cuts: view.cuts, hints: .init(), limit: nil, boundHints: .init()))
             }
-            if !wanted.tellsAborted, !wanted.verifies, let recent = view.locateRecent(wanted) { return recent }
+            if !wanted.tellsAborted, !wanted.verifies, !checksEnd, let recent = view.locateRecent(wanted) { return recent }
             let index = view.segmentIndex(for: from)
             let base = view.segments[index].baseOffset
             return .lookUp(

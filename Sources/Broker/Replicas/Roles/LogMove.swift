@@ -141,7 +141,7 @@ final class LogMove: Work, @unchecked Sendable {
         guard let log else { return false }
         // A download from the bucket has put records in front of the copy.
         guard reader.startOffset >= sourceStart else { throw .stale }
-        if !bytes.isEmpty { try append(bytes, to: log) }
+        if !bytes.isEmpty { try append(bytes, of: reader, to: log) }
         reached.store(log.endOffset.value, ordering: .relaxed)
         byteCount += bytes.count
         unsynced += bytes.count
@@ -164,11 +164,15 @@ final class LogMove: Work, @unchecked Sendable {
         return !rate.isLimited
     }
 
-    private func append(_ bytes: [UInt8], to log: Log) throws(LogError) {
+    private func append(_ bytes: [UInt8], of source: LogReader, to log: Log) throws(LogError) {
         if log.sizeBytes == 0, let first = try? BatchHeader(bytes.span.bytes), first.baseOffset < log.endOffset.value {
             return try log.restart(at: log.endOffset, with: bytes, now: now)
         }
-        _ = try log.appendAsFollower(bytes.withUnsafeBytes(repairingEmptyBatches) ?? bytes, now: now)
+        let (from, end, epoch) = (log.endOffset, source.endOffset, source.history.latestEpoch ?? LeaderEpoch(.max))
+        guard source.cutCount == cuts else { throw .stale }
+        let batches = bytes.withUnsafeBytes(repairingEmptyBatches) ?? bytes
+        let appended = try log.appendAsFollower(batches, epochMax: epoch, now: now)
+        guard appended.byteCount == batches.count, appended.end <= end else { throw .unfitting("a batch at or after offset \(from) is corrupt") }
     }
 
     private func next(_ reader: LogReader) throws(LogError) -> [UInt8] {
