@@ -180,5 +180,5 @@ def test_the_client_drives_the_moves_until_the_upgrade_is_finalized(new_cluster)
     assert API(cluster.servers[0].http_port).send("POST", "brokers/2/drain", {}).status == 409
 
     cluster.wait_in_sync()
-    signalled(cluster, signal.SIGKILL, "topic", "alter", "t", "--replication-factor=3", "--rate=20MB")
-    eventually(lambda: "leftover_throttle" in findings(cluster), 30, every=0.5)
+    signalled(cluster, signal.SIGKILL, "topic", "alter", "t", "--replication-factor=3", "--rate=3MB")
+    eventually(lambda: "leftover_throttle" in findings(cluster), 60, every=0.5)

@@ -11,7 +11,7 @@ from wire import FETCH, Connection, batch, fetch_body, frame
 
 COUNT, ONE = 150, batch([b"value"])
 NO_SCRUB = {"log.scrub.interval.ms": 0}
-# The batch, the byte and the bit. The checksum covers none of these, and a log remembers where its last 128 batches are.
+# The batch, the byte and the bit. The checksum covers none of these. The last 128 batches need no lookup.
 FLIPS = {"offset": (20, 7, 64), "last-offset": (149, 5, 16), "epoch": (149, 13, 16), "length": (140, 9, 16)}
 
 
@@ -38,7 +38,7 @@ def test_a_follower_copies_no_corrupt_batch_header(new_cluster):
     cluster.wait_in_sync()
     leader, _, follower = cluster.servers
     follower.stop()
-    intact = {name: write_and_flip(leader, name, leader.partition_directory(name, 0), *flip) for name, flip in FLIPS.items()}
+    intact = {name: write_and_flip(leader, name, leader.partition_directory(name, 0), *FLIPS[name]) for name in FLIPS}
     follower.start()
     cluster.wait_in_sync(90)
     cluster.stop()

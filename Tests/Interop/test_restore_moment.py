@@ -1,6 +1,5 @@
 """A restore point is one moment, and one partition or object does not hold up the rest."""
 
-import re
 import subprocess
 from contextlib import contextmanager
 
@@ -130,7 +129,7 @@ def test_a_partial_point_keeps_purged_transactions_whole(start, bucket):
     assert [restored.values(name) for name in names] == [{0: VALUES}] * 3
 
 
-def test_a_partial_point_names_the_purged_input_and_the_way_to_get_it_back(start, bucket):
+def test_a_partial_point_names_the_purged_input_which_the_complete_point_keeps(start, bucket):
     cluster = start()
     for name in ("input", "kept", "slow"):
         cluster.create(name, [[1]], BACKED_UP)
@@ -142,11 +141,12 @@ def test_a_partial_point_names_the_purged_input_and_the_way_to_get_it_back(start
     cluster.tool("topic", "trim", "input", "--before", 100, "--yes")
     at = now_ms()
     eventually(lambda: points(cluster)[-1]["timestamp"] > at, 60, every=0.3)
+    complete = max(point["timestamp"] for point in points(cluster) if not point["partitionsBehind"])
     cluster.crash()
     restored, source = start(at=bucket.with_name("new")), f"--from=file://{bucket}"
     said = restored.tool("cluster", "restore", source, code=None)
-    assert "Records of input-0 were deleted" in said
-    restored.tool("topic", "restore", "input", "--as=old", source, "--at", re.search(r"'--at (\d+)'", said)[1])
+    assert "Records of input were deleted" in said
+    restored.tool("topic", "restore", "input", "--as=old", source, "--at", complete)
     assert restored.values("old") == {0: VALUES}
 
 

@@ -19,6 +19,8 @@ package struct BucketCatchUp {
     package private(set) var topicsBehindGroups: [String] = []
     /// Topics that the point has no records of, though the survivor may have left some to the bucket alone.
     package private(set) var untieredTopics: [String] = []
+    /// Nil unless that point is partial.
+    package private(set) var purgeWarning: String?
 
     package init() {}
 
@@ -44,7 +46,7 @@ package struct BucketCatchUp {
             guard image.partitions[key] != nil, let topic = image.topic(key.topic) else { return false }
             return image.isTiered(topic.name)
         }
-        newer = (history, point.time)
+        (newer, purgeWarning) = ((history, point.time), point.purgeWarning(stored))
         records = image.remote.records(
             catchingUpWith: stored.remote, name: BucketLayout.fileName(of: newest), id: id, of: history
         ) {

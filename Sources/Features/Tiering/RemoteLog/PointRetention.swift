@@ -10,6 +10,8 @@ package struct PointRetention {
         package let time: Timestamp
         /// The offsets of each topic with records, by partition.
         let topics: [TopicID: [Range<Offset>]]
+        /// Where the first open transaction of a partition begins. A restore aborts it.
+        private let stableEnds: [TopicIDPartition: Offset]
         /// The manifests of the partitions that are behind. They can be older than those of an earlier point.
         package let carried: [TopicIDPartition: RemoteLogState.Manifest]
 
@@ -17,8 +19,10 @@ package struct PointRetention {
 
         package init(
             name: String, time: Timestamp, topics: [TopicID: [Range<Offset>]] = [:],
-            carried: [TopicIDPartition: RemoteLogState.Manifest] = [:]
+            carried: [TopicIDPartition: RemoteLogState.Manifest] = [:],
+            stableEnds: [TopicIDPartition: Offset] = [:]
         ) {
+            self.stableEnds = stableEnds
             (self.name, self.time, self.topics, self.carried) = (name, time, topics, carried)
         }
 
@@ -26,20 +30,23 @@ package struct PointRetention {
             var carried: [TopicIDPartition: RemoteLogState.Manifest] = [:]
             for key in point.behind.keys { carried[key] = logs[key]?.manifest }
             var topics: [TopicID: [Range<Offset>]] = [:]
+            var stableEnds: [TopicIDPartition: Offset] = [:]
             for key in logs.uploadedPartitions.sorted() {
                 guard let log = logs[key], let end = log.manifest?.end else { continue }
+                if log.manifest?.openTransactions != 0 { stableEnds[key] = log.manifest?.stableEnd }
                 let skipped = Int(key.partition) - topics[key.topic, default: []].count
                 topics[key.topic, default: []] += repeatElement(0..<0, count: skipped) + [log.start..<end]
             }
-            self.init(name: name, time: point.time, topics: topics, carried: carried)
+            self.init(name: name, time: point.time, topics: topics, carried: carried, stableEnds: stableEnds)
         }
 
-        /// Whether it has records that were written after one point, and deleted before the other.
+        /// Whether it has records that were committed after one point, and deleted before the other.
         func hasRecords(after earlier: Summary?, before later: Summary) -> Bool {
             topics.contains { topic, partitions in
                 let (old, new) = (earlier?.topics[topic] ?? [], later.topics[topic] ?? [])
                 return partitions.enumerated().contains { index, offsets in
-                    let start = index < old.count ? old[index].upperBound : 0
+                    let key = TopicIDPartition(topic: topic, partition: Int32(index))
+                    let start = earlier?.stableEnds[key] ?? (index < old.count ? old[index].upperBound : 0)
                     let end =
                         index < new.count && !new[index].isEmpty ? new[index].lowerBound : offsets.upperBound
                     return max(start, offsets.lowerBound) < min(end, offsets.upperBound)

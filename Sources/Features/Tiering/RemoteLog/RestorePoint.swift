@@ -66,6 +66,25 @@ package struct RestorePoint: Sendable {
 
     package var image: ClusterImage { ClusterImage(snapshot: records, at: 0) }
 
+    /// An application deletes its input once its output is safe, and a partial point may lack that output. This names
+    /// every topic with a deletion, because the last complete point may be another history's, or predate the input.
+    /// - Parameter image: this point's.
+    package func purgeWarning(_ image: ClusterImage) -> String? {
+        if behind.isEmpty { return nil }
+        let names: [String] = image.topicsByName.filter { topic in
+            !topic.isInternal && image.isTiered(topic.name)
+                && (0..<topic.partitionCount).contains {
+                    let key = TopicIDPartition(topic: topic.id, partition: $0)
+                    guard let log = image.remote[key] else { return false }
+                    return log.start > 0 && (behind[key] == nil || log.manifest != nil)
+                }
+        }.map(\.name)
+        return
+            "The point is partial, so it can lack both the input that an application has deleted and the results. "
+            + (names.isEmpty ? "" : "Records of \(names.joined(separator: ", ")) were deleted before it. ")
+            + "To copy a topic from the last complete point, or from another in 'cluster restore --list', run 'topic restore --at' before --original-is-gone."
+    }
+
     package func encode() -> [UInt8] {
         ChecksummedFile.encode { out in
             out.put(clusterID)

@@ -141,6 +141,9 @@ struct ClusterRecover: ParsableCommand {
         var lines = [
             "Tiered topics continue from the bucket's newer restore point of \(utcText(milliseconds: time.milliseconds))."
         ]
+        if let warning = recovery.catchUp.purgeWarning {
+            lines.append("\(warning) Both take --history=\(history).")
+        }
         if case let topics = recovery.catchUp.topicsInTransactions, !topics.isEmpty {
             lines.append(
                 "It has open transactions in \(topics.joined(separator: ", ")), which can block read_committed consumers. "

@@ -49,6 +49,17 @@ struct PointRetentionTests {
         #expect(kept((0..<1000).map { Offset($0)..<Offset($0 + 1) }) == Array(744...1000))
     }
 
+    @Test func `thinning spares the only point in which a transaction is committed`() {
+        let open = PointRetention.Summary(
+            name: sortableText(1) + "-1", time: 1, topics: [topic: [0..<100]],
+            stableEnds: [TopicIDPartition(topic: topic, partition: 0): 0])
+        let later = [
+            point(2, at: 2, topics: [topic: [0..<101]]), point(3, at: 3, topics: [topic: [100..<102]]),
+        ]
+        let retention = PointRetention([open] + later, completeID: 1, retentionMs: Self.day, now: 3_600_000)
+        #expect(retention.kept.map(\.id) == [1, 2, 3])
+    }
+
     @Test func `an idle cluster keeps the point before a deletion for the whole period`() {
         let points = [point(1, at: 0), point(2, at: 30 * Self.day)]
         let retention = PointRetention(

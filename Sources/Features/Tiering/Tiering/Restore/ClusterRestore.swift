@@ -194,18 +194,6 @@ package final class ClusterRestore {
     }
 
     private func plan(_ candidate: StoredPoint) {
-        if candidate.point.behind.isEmpty { return finishPlan(candidate) }
-        finder.skipsCorruptPoints = true
-        finder.newest(of: candidate.history, where: { $0.name < candidate.name && $0.point.behind.isEmpty }) {
-            [self] complete in
-            if let warning = complete.flatMap(candidate.warning(ofDeletionsSince:)) {
-                warnings.append(warning)
-            }
-            finishPlan(candidate)
-        }
-    }
-
-    private func finishPlan(_ candidate: StoredPoint) {
         let callback = LoopCallback<(Coordination, Int64)>(on: .control) { [self] znodes in
             steps.run { [configs = loop.effectiveConfigs, now = loop.turn.now.timestamp, keepsExpired] _ in
                 Result {

@@ -54,6 +54,7 @@ package struct RestorePlan {
         (clusterID, history, time, warnings) = (
             point.clusterID, stored.history, point.time, stored.warnings()
         )
+        if let warning = point.purgeWarning(stored.image) { warnings.append(warning) }
         if case let names = expired.joined(separator: ", "), !names.isEmpty {
             warnings.append(
                 keepsExpired

@@ -97,18 +97,6 @@ struct StoredPoint {
         "The last \(count) offsets of \(topic) were not uploaded, because of remote.log.copy.disable."
     }
 
-    /// An application deletes its input once its output is safe, and a partial point may lack that output.
-    func warning(ofDeletionsSince complete: StoredPoint) -> String? {
-        let names: [String] = complete.image.remote.uploadedPartitions.filter {
-            complete.image.topic($0.topic)?.isInternal == false
-                && image.remote[$0]?.start ?? Offset(.max) > complete.image.remote[$0]?.start ?? 0
-        }.map(complete.name).sorted()
-        if names.isEmpty { return nil }
-        return "Records of \(names.joined(separator: ", ")) were deleted after the last complete point. "
-            + "If an application had processed them, this point may lack its results too. Add '--at \(complete.point.time.milliseconds)' "
-            + "to 'cluster restore' for that point, or to 'topic restore --from' for those records, before you use --original-is-gone."
-    }
-
     /// Names the partitions that are behind, of one topic or of all.
     func warnings(about topic: TopicID? = nil) -> [String] {
         let delays: [(RestorePoint.Delay, String)] = [
