@@ -17,6 +17,8 @@ struct EvidenceElection {
         let isUnverified: Bool
         /// Replicas that provably lack committed records.
         let incomplete: [BrokerID]
+        /// Set if the log is from another recovery of this cluster, whose epochs were higher. Epochs must not fall in a log.
+        let raisedEpoch: LeaderEpoch?
     }
 
     private let state: PartitionState
@@ -123,7 +125,14 @@ struct EvidenceElection {
         return Winner(
             broker: best.broker, isUnclean: isUnclean || reliesOnEmptied && !isCandidate(best.broker),
             isUnverified: !isCertain && !silent.isEmpty || hasUnreadLog,
-            incomplete: incomplete.map(\.broker))
+            incomplete: incomplete.map(\.broker), raisedEpoch: epoch(above: best.log))
+    }
+
+    /// The margin passes the epochs of that recovery's other replicas. No recovery explains a far higher epoch.
+    private func epoch(above log: LogReport) -> LeaderEpoch? {
+        let last = Int64(log.lastEpoch.value)
+        guard (1..<1 << 24).contains(last - Int64(state.leaderEpoch.value)) else { return nil }
+        return Int32(exactly: last + Int64(MajorityLoss.leaderEpochMargin)).map { LeaderEpoch($0) }
     }
 
     private func isLive(_ id: BrokerID) -> Bool {

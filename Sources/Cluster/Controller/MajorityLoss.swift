@@ -11,7 +11,7 @@ package struct MajorityLoss {
     private var image: ClusterImage
 
     /// The lost voters may have issued epochs and ids that this copy never saw, and logs and clients may hold them.
-    private static let leaderEpochMargin: Int32 = 1_000
+    static let leaderEpochMargin: Int32 = 1_000
     private static let leaderEpochSpread: UInt64 = 1_000_000
     private static let producerIDMargin: Int64 = 10_000_000
 

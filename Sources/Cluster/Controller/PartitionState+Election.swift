@@ -94,7 +94,7 @@ extension PartitionState {
             new.lastKnownLeader = before
         }
         if new.leader != .none { new.lastKnownLeader = .none }
-        if isElected || new.leader != leader { new.leaderEpoch = LeaderEpoch(leaderEpoch.value + 1) }
+        if isElected || new.leader != leader { new.leaderEpoch = rules.winner?.raisedEpoch ?? LeaderEpoch(leaderEpoch.value + 1) }
 
         if isUnclean, replicas.count > 1, rules.version >= .verifiedStorage { new.uncleanEpoch = new.leaderEpoch }
         if isUnverified, rules.version >= .healthReports { new.unverifiedEpoch = new.leaderEpoch }

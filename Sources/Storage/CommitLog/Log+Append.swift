@@ -70,7 +70,7 @@ extension Log {
     }
 
     /// Appends a leader's batches unchanged, up to the first one that is incomplete or invalid.
-    /// - Parameter epochMax: a batch of a later leader epoch is corrupt.
+    /// - Parameter epochMax: a lone batch of a later leader epoch is corrupt.
     /// - Throws: `unfitting` if the first batch is corrupt or does not continue this log.
     package func appendAsFollower(
         _ bytes: UnsafeRawBufferPointer, epochMax: LeaderEpoch = LeaderEpoch(.max),
@@ -79,7 +79,7 @@ extension Log {
         throws(LogError)
         -> FollowerAppend
     {
-        var next = try Self.validHeader(in: bytes, at: 0, logEnd: endOffset, epochMax: epochMax)
+        var next = try validHeader(in: bytes, at: 0, epochMax: epochMax)
         let first = next.map { Offset($0.baseOffset) } ?? endOffset
         var (position, maxTimestamp) = (0, Int64(-1))
         do {
@@ -95,8 +95,8 @@ extension Log {
                         position + batch.count, max(maxTimestamp, header.maxTimestamp)
                     )
                     // An invalid batch is the first of the next fetch, and is reported then.
-                    next = try? Self.validHeader(
-                        in: bytes, at: position, logEnd: endOffset, epochMax: epochMax)
+                    next = try? validHeader(
+                        in: bytes, at: position, epochMax: epochMax)
                 }
             }
         } catch {
@@ -121,8 +121,8 @@ extension Log {
     }
 
     /// Nil if the batch is incomplete, as the last one of a fetch may be.
-    private static func validHeader(
-        in bytes: UnsafeRawBufferPointer, at position: Int, logEnd: Offset, epochMax: LeaderEpoch
+    private func validHeader(
+        in bytes: UnsafeRawBufferPointer, at position: Int, epochMax: LeaderEpoch
     )
         throws(LogError) -> BatchHeader?
     {
@@ -134,18 +134,13 @@ extension Log {
             }
             return nil
         }
-        guard header.baseOffset >= logEnd.value, header.lastOffsetDelta >= 0 else {
-            throw .unfitting("offset \(header.baseOffset) does not follow \(logEnd.value - 1)")
+        guard header.baseOffset >= endOffset.value, header.lastOffsetDelta >= 0 else {
+            throw .unfitting("offset \(header.baseOffset) does not follow \(endOffset.value - 1)")
         }
-        // No checksum covers the leader epoch or the base offset.
-        guard header.partitionLeaderEpoch <= epochMax.value else {
-            throw .unfitting("the batch at offset \(header.baseOffset) has a later epoch than its leader")
-        }
-        if header.baseOffset > logEnd.value, header.sizeInBytes < available,
-            let next = try? BatchHeader(bytes.bytes, at: position + header.sizeInBytes),
-            next.baseOffset <= header.lastOffset
-        {
-            throw .unfitting("the batch after offset \(logEnd.value - 1) overlaps its successor")
+        if header.baseOffset > endOffset.value || header.partitionLeaderEpoch > epochMax.value {
+            let end = position + header.sizeInBytes
+            try check(
+                header, before: end < bytes.count ? try? BatchHeader(bytes.bytes, at: end) : nil, epochMax)
         }
         guard
             batchChecksumHolds(
@@ -155,6 +150,21 @@ extension Log {
             throw .unfitting("checksum mismatch in the batch at offset \(header.baseOffset)")
         }
         return header
+    }
+
+    /// No checksum covers the base offset or the leader epoch, so the neighbours must confirm an unusual one.
+    private func check(_ header: BatchHeader, before next: BatchHeader?, _ epochMax: LeaderEpoch)
+        throws(LogError)
+    {
+        if let next, next.baseOffset <= header.lastOffset {
+            throw .unfitting("the batch after offset \(endOffset.value - 1) overlaps its successor")
+        }
+        let epoch: Int32 = header.partitionLeaderEpoch
+        if epoch > epochMax.value, epoch != next?.partitionLeaderEpoch,
+            epoch != sequencer.epochs.latest?.value
+        {
+            throw .unfitting("the batch at offset \(header.baseOffset) has a later epoch than its leader")
+        }
     }
 
     /// Readers see all the batches that `body` stages, or after an error none.

@@ -63,6 +63,17 @@ struct EvidenceElectionTests {
         }
     }
 
+    @Test(arguments: [(500_000, 501_000), (1 << 30, nil)] as [(Int32, Int32?)])
+    func `an election passes the epochs that another recovery has left in the log`(
+        last: Int32, raised: Int32?
+    ) throws {
+        var cluster = try outage()
+        try cluster.unfence(3)
+        let next = try cluster.partition("t").leaderEpoch.value + 1
+        #expect(try cluster.report(3, [0: 50, last: 60], .verified) == 3)
+        #expect(try cluster.partition("t").leaderEpoch.value == raised ?? next)
+    }
+
     @Test func `a candidate that never restarted does not wait`() throws {
         var cluster = try outage()
         try cluster.unfence(3)
