@@ -55,7 +55,7 @@ def consume_with_java(tools: PerfTools, target: Target, workers: int, tasks: int
     group = f"java-{time.time_ns()}"
     target.tool(f"queue reset {group} --topic=bench --to=earliest")
     with ThreadPoolExecutor(1) as pool:
-        options = f"--group {group} --threads {workers} --timeout 30000".split()
+        options = f"--group {group} --threads {workers} --timeout 120000".split()  # It limits the whole run.
         tool = pool.submit(tools.call, "ShareConsumerPerformance", target, "bench", tasks, *options)
         first = wait_for(tasks // 10)
         return target.cost("task", lambda: wait_for(tasks * 8 // 10) - first)
