@@ -20,7 +20,11 @@ struct BucketCleanup {
     func requireCollection() {
         guard let bucket = cluster.store?.bucket else { return }
         expireFuturePoints()
-        cluster.require("unused objects are deleted", everyMs: 500) {
+        // A collection that is in progress first finishes with the other topics.
+        cluster.require(
+            "unused objects are deleted", withinMs: limitMs(forKeys: bucket.keys { _ in true }.count),
+            everyMs: 500
+        ) {
             for log in logs where log.exists {
                 let manifest = cluster.remoteLog(of: log.id)?.manifest
                 let segments = bucket.timelySegments(in: directory(of: log.id)).filter {
@@ -32,6 +36,12 @@ struct BucketCleanup {
             }
             return nil
         }
+    }
+
+    /// Each page takes a listing and a deletion.
+    private func limitMs(forKeys count: Int) -> Int64 {
+        45_000
+            + (cluster.store.map { Int64(count / $0.options.pageKeys) * 2 * Int64($0.options.latencyMs) } ?? 0)
     }
 
     /// Deletes the records of a partition, and then all topics.
@@ -53,10 +63,10 @@ struct BucketCleanup {
             }
             store.hold(nil)
         }
-        // Each page takes a listing and a deletion.
-        let sweepMs =
-            Int64(keys(in: directories).count / store.options.pageKeys) * 2 * Int64(store.options.latencyMs)
-        cluster.require("deletions leave no objects", withinMs: 45_000 + sweepMs, everyMs: 500) {
+        cluster.require(
+            "deletions leave no objects", withinMs: limitMs(forKeys: keys(in: directories).count),
+            everyMs: 500
+        ) {
             keys(in: directories).first.map { "\($0); \(cluster.restoreSchedule)" }
         }
     }
