@@ -169,8 +169,8 @@ struct PartitionChecker {
         let segments = disk.paths(in: "\(partition.id)").filter { $0.hasSuffix(".log") && $0 >= cursor.segment }
         // Of the topics that are compared, only these have their records deleted.
         let deletedEnd = ledgerTopics.contains(partition.id.topic) || partition.tier.isTiered || partition.tier.log != nil ? partition.reader?.startOffset.value ?? 0 : 0
-        // A former leader need not truncate an uncommitted tail that the metadata's log start has passed: no client can read it.
-        let trimmedEnd = partition.tier.log?.start.value ?? 0
+        // A former leader need not truncate an uncommitted tail that its own or the metadata's log start has passed: no client can read it.
+        let trimmedEnd = max(deletedEnd, partition.tier.log?.start.value ?? 0)
         for segment in segments {
             if segment != cursor.segment { (cursor.segment, cursor.position) = (segment, 0) }
             guard let bytes = disk.bytes(of: segment) else { return }
