@@ -92,15 +92,23 @@ extension Recovery {
     }
 
     /// Whether the log continues after the missing offsets.
-    private mutating func acceptGap(from end: Offset, before index: Int) throws(LogError) -> Bool {
+    private mutating func acceptGap(from end: Offset, before index: Int) throws -> Bool {
         let (previous, next) = (log.segments[index - 1], log.segments[index].baseOffset)
         if check?.explainsGap(after: previous, next: next) ?? log.config.cleanupCompact { return true }
         let isTruncatedByOperator = inventory.debris.contains(OfflineTruncation.markerName(of: previous.baseOffset))
         guard start.acceptsMissingSegments, log.config.cleanupCompact || isTruncatedByOperator else { return false }
+        if try isInterruptedDownload(at: end, after: previous) { return false }
         try refuseIfUploaded(.init(segment: previous.baseOffset, position: previous.size, detail: "offsets \(end) to \(next) are missing"), upTo: next)
         hasAcceptedGap = true
         report.warnings.append("offsets \(end) to \(next) are missing; the partition has no other intact replica and continues without them")
         return true
+    }
+
+    /// The log was not durable beyond `end`, and has nothing that the bucket lacks.
+    private func isInterruptedDownload(at end: Offset, after previous: Segment) throws(DiskError) -> Bool {
+        let last: Segment = log.active
+        guard last.baseOffset <= start.backupEnd, check?.missingTail(after: end, in: previous.baseOffset) == nil else { return false }
+        return try last.soundBatches(disk, behind: -1, expected: last.baseOffset).last?.end ?? 0 <= start.backupEnd
     }
 
     private mutating func checkEnd(_ end: Offset, of segment: Segment) throws(LogError) {

@@ -15,6 +15,8 @@ package struct RecoveryStart: Equatable, Sendable {
     package var uploaded: Range<Offset> = 0..<0
     /// Consumers can read the bucket up to here. Nil for a compacted log, whose next upload replaces that copy.
     package var readableUploadEnd: Offset?
+    /// A compacted log that ends before this offset is downloaded again when it is elected.
+    package var backupEnd: Offset = 0
     /// The topic has `write.caching`.
     package var cachesWrites = false
     /// The journal's replay may have extended a shortened segment, and left zeros below the recovery point.

@@ -14,7 +14,9 @@ struct StoredPartition {
     let log: Log
     let report: RecoveryReport
 
-    init(_ disk: SimulatedDisk, compacts: Bool = false, isOnlyReplica: Bool = false) throws {
+    init(_ disk: SimulatedDisk, compacts: Bool = false, isOnlyReplica: Bool = false, backupEnd: Offset = 0)
+        throws
+    {
         var config = LogConfig()
         (config.segmentBytes, config.indexIntervalBytes, config.reserveStepBytes) = (400, 100, 0)
         (config.cleanupCompact, config.minCleanableDirtyRatio) = (compacts, 0)
@@ -24,6 +26,7 @@ struct StoredPartition {
         try home.checkpoints.begin()
         var start = home.recoveryStart(of: partition, topicID)
         start.acceptsMissingSegments = isOnlyReplica
+        (start.uploaded, start.backupEnd) = (0..<backupEnd, backupEnd)
         try disk.createDirectory(directory)
         (log, report) = try Log.open(
             disk: disk, checkpoints: home.checkpoints, topicPartition: partition, topicID: topicID,

@@ -184,6 +184,7 @@ package final class PartitionLoader {
         let remote = loop.image.remote[TopicIDPartition(topic: topic, partition: id.partition)]
         recovery.uploaded = remote.map { $0.start..<$0.end } ?? 0..<0
         recovery.readableUploadEnd = remote?.manifest?.isBackup == true ? nil : remote?.evictableEnd ?? 0
+        if let remote, remote.manifest?.isBackup == true { recovery.backupEnd = remote.requiredEnd }
         recovery.mayPredateRemovalHistory = loop.image.metadataVersion < .coordinatedCompaction
         // Needs no storage epoch: only a broker that has run before can be in the ELR.
         let isWiped =
