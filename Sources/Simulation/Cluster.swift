@@ -159,6 +159,7 @@ package final class Cluster {
             for node in nodes { node.probe?.checkInvariants() }
             partitionChecker.look(at: nodes, world: world)
             topics?.checkInSyncReplicas()
+            topics?.topicOperator.settleSwitches(isFinal: false)
             for node in nodes where !mayPreallocate { world.check("broker \(node.number)") { () throws(Violation) in try ReservationBound.check(node.disks) } }
             features.look(at: self)
             onInspect?()
@@ -246,6 +247,14 @@ package final class Cluster {
     func allowTruncation(of topic: String) {
         partitionChecker.uncleanTopics.insert(topic)
         for node in nodes { node.mayTruncateCommitted = true }
+    }
+
+    /// Also of brokers that are down.
+    var newestImageEver: ClusterImage? { partitionChecker.newest }
+
+    func highestLogStart(of id: TopicPartition) -> Offset? {
+        partitionChecker.look(at: nodes, world: world)
+        return newestImageEver?.topicIDs[id.topic].flatMap { partitionChecker.highestStarts[TopicIDPartition(topic: $0, partition: id.partition)] }
     }
 
     func highestHighWatermark(of id: TopicPartition) -> Offset? {

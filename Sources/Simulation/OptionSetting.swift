@@ -14,7 +14,11 @@ package struct OptionSetting {
     package init?(_ text: String) {
         let parts = text.split(separator: "=", maxSplits: 1).map(String.init)
         guard parts.count == 2 else { return nil }
-        let property: Setter = { $0.properties[parts[0]] = $1 }
+        let property: Setter = { options, value in
+            (try? ConfigCatalogue.broker.validate(parts[0], value)).map {
+                options.properties[parts[0]] = value
+            }
+        }
         guard let setter = ConfigCatalogue.broker[parts[0]] != nil ? property : Self.setters[parts[0]] else {
             return nil
         }
@@ -27,9 +31,24 @@ package struct OptionSetting {
     /// Why `init` has failed.
     package static func problem(of text: String) -> String {
         let name = String(text.prefix { $0 != "=" })
-        return setters[name] == nil
-            ? "neither an option nor a broker property; --help lists the options."
-            : "invalid value; docs/internals/simulator.md describes the values of \(name)."
+        if ConfigCatalogue.broker[name] != nil {
+            do { try ConfigCatalogue.broker.validate(name, String(text.dropFirst(name.count + 1))) } catch {
+                return error.message
+            }
+        } else if setters[name] == nil {
+            return "neither an option nor a broker property; --help lists the options."
+        }
+        return choices[name].map { "invalid value; choose from \($0.joined(separator: ", "))." }
+            ?? "invalid value; docs/internals/simulator.md describes the values of \(name)."
+    }
+
+    private static var choices: [String: [String]] {
+        [
+            "faults": FaultOptions.names, "actions": OperatorAction.allCases.map(\.rawValue),
+            "sickness": Sickness.allCases.map(\.rawValue),
+            "storeFaults": StoreOptions.Fault.allCases.map(\.rawValue),
+            "topic": TopicSpec.Policy.allCases.map(\.rawValue) + TopicSpec.features.map(\.key),
+        ]
     }
 
     package func apply(to options: inout SimulationOptions) { _ = setter(&options, value) }
@@ -147,6 +166,7 @@ package struct OptionSetting {
         all["compaction"] = { options, text in
             Bool(text).map { $0 ? options.enableCompaction() : options.disableCompaction() }
         }
+        all["variesRequests"] = plain(\.workload.topics.variesRequests)
         all["policies"] = list(\.workload.topics.keyedPolicies)
         all["keyedTransactors"] = number(\.workload.topics.transactionalProducers)
         all["keyedPauseMs"] = number(\.workload.topics.pauseMs, min: 1)

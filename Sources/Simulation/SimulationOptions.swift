@@ -76,6 +76,7 @@ package struct SimulationOptions: Sendable {
         liveness = LivenessOptions.drawn(seed: seed, from: &chance)
         drawFeatures(from: &chance)
         runsApplications = chance.once(in: 3)
+        workload.topics.variesRequests = chance.once(in: 2)
     }
 
     /// Resolves the conflicts between what the seed drew and what the command line has set.

@@ -118,11 +118,15 @@ final class ApplicationWorkload {
             var count = 1
             while count > 0, inputs.count < limit {
                 count = try session.read(atMost: limit, at: world.now) { record, payload, place, serial in
-                    inputs.append(
-                        ledger.receive(
-                            record, payload, from: place, of: ids[place.topic] ?? .zero, readsCommitted: true)
-                    )
-                    ledger.checkOwner(of: inputs[inputs.count - 1], is: serial)
+                    let input = ledger.receive(
+                        record, payload, from: place, of: ids[place.topic] ?? .zero, readsCommitted: true)
+                    if let last = inputs.last(where: { $0.partition == input.partition }),
+                        last.offset >= input.offset
+                    {
+                        world.fail("a consumer reads in order", "\(input) follows offset \(last.offset)")
+                    }
+                    inputs.append(input)
+                    ledger.checkOwner(of: input, is: serial)
                     check(place)
                     return true
                 }

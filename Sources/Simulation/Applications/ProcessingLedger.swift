@@ -61,7 +61,7 @@ final class ProcessingLedger {
             for entry in log.entries where isDue(entry) {
                 guard let offset = entry.offset, offset >= start,
                     !processed.contains(Input(partition: key, offset: offset)),
-                    !log.mayBeRemoved(at: offset)
+                    !log.mayBeSkipped(at: offset)
                 else { continue }
                 return "offset \(offset) of \(log.id)"
             }

@@ -55,7 +55,8 @@ final class ProducingApplication: Application {
             didAppend(stored.offset)
             guard let last = lastStored.updateValue((submittedCount, stored.offset), forKey: log.id),
                 !log.spec.isRecreated, !log.mayRepeatBatches,
-                !log.loss.isPossible, (last.number < submittedCount) != (last.offset < stored.offset)
+                (last.number < submittedCount) != (last.offset < stored.offset),
+                !log.wasDeleted(min(last.offset, stored.offset))
             else { return }
             world.fail(
                 "a producer keeps its order",

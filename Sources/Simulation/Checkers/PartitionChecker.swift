@@ -42,9 +42,11 @@ struct PartitionChecker {
     private var committed: [TopicIDPartition: [Int64: Batch]] = [:]
     /// The highest high watermark that any replica knew.
     private(set) var highest: [TopicIDPartition: Offset] = [:]
+    /// The highest log start offset that any replica of a ledger topic had.
+    private(set) var highestStarts: [TopicIDPartition: Offset] = [:]
     private var cursors: [Replica: Cursor] = [:]
     /// The newest metadata that any broker has had.
-    private var newest: ClusterImage?
+    private(set) var newest: ClusterImage?
     /// How much was committed when each replica was last in the ISR or ELR.
     private var copies: [Replica: Offset] = [:]
     /// False while records may rot on a disk: they are compared at the end.
@@ -143,6 +145,7 @@ struct PartitionChecker {
         }
         let known = partition.highWatermark
         highest[key] = max(highest[key] ?? 0, known)
+        if ledgerTopics.contains(partition.id.topic) { highestStarts[key] = max(highestStarts[key] ?? 0, partition.tier.logStart) }
         var cursor = cursors[Replica(broker: node.number, partition: key)] ?? Cursor(partition: partition)
         if cursor.partition !== partition { cursor = Cursor(partition: partition) }
         let isCompacted = node.topology?.topic(id: partition.topicID)?.config.log.cleanupCompact ?? false

@@ -21,6 +21,11 @@ extension Cluster {
         return .broker(Int(leader.value))
     }
 
+    /// See `TopicOptions.variesRequests`.
+    func variesRequest(onceIn count: Int) -> Bool {
+        topics?.options.variesRequests == true && world.workload.once(in: count)
+    }
+
     func addKafkaClient(drivenBy driver: any ClientDriver) -> KafkaClient {
         let client = addKafkaClient(port: SimulatedBroker.kafkaPort)
         client.driver = driver

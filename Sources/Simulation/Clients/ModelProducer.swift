@@ -4,7 +4,7 @@ import Records
 import Vocabulary
 import Wire
 
-/// Writes to its targets with acks=all, each batch with a random codec.
+/// Writes to its targets with acks=all and sometimes acks=1, each batch with a random codec.
 final class ModelProducer: ClientDriver {
     enum Kind {
         /// Never retries.
@@ -18,6 +18,7 @@ final class ModelProducer: ClientDriver {
 
     private struct PendingBatch {
         let target: RecordLedger
+        let firstID: Int
         let bytes: [UInt8]
         let didAppend: (Int64) -> Void
     }
@@ -42,6 +43,8 @@ final class ModelProducer: ClientDriver {
     private var sequences: [TopicPartition: Int32] = [:]
     private var pending: PendingBatch?
     private var transaction: Transaction?
+    /// The network may deliver a copy of it during a later transaction, which only KIP-890 makes harmless.
+    private var lastEnd: EndTxnRequest?
     private var startedAt: Instant = Instant(nanoseconds: 0)
     private var idleUntil = Instant(nanoseconds: 0)
 
@@ -88,6 +91,9 @@ final class ModelProducer: ClientDriver {
         if transactionalID != nil, transaction == nil {
             transaction = Transaction(commits: !world.workload.once(in: 3), batchesLeft: world.random(1...4))
         }
+        if let lastEnd, cluster.variesRequest(onceIn: 6) {
+            return _ = coordinator.ask(lastEnd, version: 5, client) { _ in }
+        }
         if let transaction, transaction.batchesLeft == 0 { return end(transaction, client) }
         let batch = pending ?? makeBatch(for: next)
         pending = batch
@@ -115,17 +121,24 @@ final class ModelProducer: ClientDriver {
             sequences[target.id, default: 0] += Int32(count)
         }
         let didAppend = RecordFactory(log: target).append(count, to: &builder, in: transaction?.outcome)
-        return PendingBatch(target: target, bytes: builder.finish(scratch: scratch), didAppend: didAppend)
+        return PendingBatch(
+            target: target, firstID: target.entries.count - count, bytes: builder.finish(scratch: scratch),
+            didAppend: didAppend)
     }
 
     private func produce(_ batch: PendingBatch, _ client: KafkaClient) {
         let (name, index) = (batch.target.topicName, batch.target.partition)
         guard let leader = cluster.presumedLeader(of: name, partition: index), client.isConnected(to: leader)
         else { return }
-        let request = ProduceRequest(
+        var request = ProduceRequest(
             topic: name, batches: [(index, batch.bytes)], transactionalID: transactionalID, timeoutMs: 2000)
         cluster.kafka.onProduce?(leader)
-        if kind == .plain { pending = nil }
+        if kind == .plain {
+            pending = nil
+            batch.target.willSendOnce(batch.firstID)
+            if cluster.variesRequest(onceIn: 3) { request.acks = 1 }
+        }
+        let isDurable: Bool = request.acks == -1
         let isDeposed =
             cluster.state(of: name, partition: index).map { .broker(Int($0.leader.value)) } != leader
         let (version, place) = (Int16(kind == .transactionalV1 ? 10 : 12), client.place)
@@ -137,7 +150,12 @@ final class ModelProducer: ClientDriver {
             // A deposed leader lacks the latest batches. Real clients do not return to one (KIP-320).
             if isDeposed, result.errorCode == ErrorCode.outOfOrderSequenceNumber.rawValue { return }
             guard batch.target.certainSince <= startedAt else { return }
-            if succeeded(result.errorCode, message: result.errorMessage) {
+            if kind == .plain, result.errorCode == ErrorCode.notEnoughReplicas.rawValue {
+                world.check("Produce to \(batch.target.id)") { () throws(Violation) in
+                    try batch.target.refuse(batch.firstID)
+                }
+            }
+            if succeeded(result.errorCode, message: result.errorMessage), isDurable {
                 acknowledged(batch, at: result.baseOffset)
             }
         }
@@ -210,6 +228,7 @@ final class ModelProducer: ClientDriver {
             (transaction, succeededAt) = (nil, world.now)
             if kind == .transactionalV2, (response.producerId, response.producerEpoch) != identity {
                 (self.identity, sequences) = ((response.producerId, response.producerEpoch), [:])
+                lastEnd = request
             }
         }
     }

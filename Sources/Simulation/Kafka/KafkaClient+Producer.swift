@@ -78,6 +78,7 @@ extension KafkaClient {
         }
         producer.next[target.place] = sequence + Int32(records.count)
         let batch = ProducerState.Batch(name: target.name, place: target.place, sequence: sequence, records: records, bytes: bytes)
+        if let last = producer.unacknowledged.last { workload.ledger(of: target.place).requireOrder(last.records[0], records[0]) }
         producer.unacknowledged.append(batch)
         send(batch, to: target)
     }

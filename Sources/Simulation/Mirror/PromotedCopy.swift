@@ -17,7 +17,9 @@ struct PromotedCopy {
         }
         let found = Set(copy.records.filter(\.isVisible).map(\.offset))
         for entry in log.entries where entry.confirmedAtMs < momentMs {
-            guard let offset = entry.offset, !found.contains(offset), !log.mayBeDeleted(offset) else {
+            guard let offset = entry.offset, !found.contains(offset),
+                !(offset < copy.start ? log.mayBeDeleted(offset) : log.wasDeleted(offset))
+            else {
                 continue
             }
             guard log.mayBeCompacted(offset, before: copy.end) else {

@@ -111,8 +111,13 @@ final class CommandRunner {
         else { return }
         // Only what was wrong throughout the command must be reported.
         for (key, state) in before.partitions.sorted(by: { $0.key < $1.key })
-        where state.leader == .none && after.partitions[key]?.partitionEpoch == state.partitionEpoch {
-            world.fail("a clean status means a healthy cluster", "\(key) has no leader")
+        where after.partitions[key]?.partitionEpoch == state.partitionEpoch {
+            guard state.leader == .none || !state.isMoving && state.isr.count < state.replicas.count else {
+                continue
+            }
+            world.fail(
+                "a clean status means a healthy cluster",
+                "\(key) has leader \(state.leader) and ISR \(state.isr)")
         }
         for broker in before.brokersByID where broker.isFenced && after.brokers[broker.id] == broker {
             world.fail("a clean status means a healthy cluster", "broker \(broker.id) is fenced")
@@ -158,7 +163,8 @@ final class CommandRunner {
         }
         cluster.run(forMs: 100)
         for log in partitions {
-            log.endUncertainty(keepingBefore: 0)
+            log.topicWasRecreated()
+            if cluster.store?.bucket.isLost == false { cluster.limitGivenUpRecords(of: log) }
             if spec.isTiered { log.tieredSinceMs = world.wallClockMs }
         }
         self.deletedID = nil
@@ -175,6 +181,7 @@ final class CommandRunner {
         bucket.isLost = true
         cluster.store?.checksPoints = false
         backups.bucketWasLost()
+        cluster.topics?.topicOperator.hasLostBucket = true
         for log in logs { cluster.willGiveUpRecords(of: log) }
     }
 

@@ -16,7 +16,7 @@ struct TaskAccounts {
         if Self.mayBeWithheld(log[offset], under: rules) { return coverage.count(.abortedSkipped) }
         if generation.mayHaveFinished(offset) { return }
         let history = generation.history(of: offset, under: rules)
-        let mayBeRemoved = log.mayBeRemoved(at: offset)
+        let mayBeRemoved = log.mayBeSkipped(at: offset)
         // A reset forgets pending dead letters, and cannot deliver a record again that has left the log.
         if generation.mayRestart(offset), mayBeRemoved { return }
         if rules.allows(.dropped) {
@@ -47,7 +47,7 @@ struct TaskAccounts {
             return
         }
         if mayBeDropped { return changeCoverage.count(.droppedByReset) }
-        guard rules.allows(.dropped) || log.mayBeRemoved(at: offset) else {
+        guard rules.allows(.dropped) || log.mayBeSkipped(at: offset) else {
             throw Violation(
                 "no task is lost",
                 "the start offset passed offset \(offset) without an accept or a dead letter")

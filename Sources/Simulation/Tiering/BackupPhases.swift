@@ -70,7 +70,7 @@ final class BackupPhases {
             }
         } else if fault != .throttle {
             cluster.require("a clean status means a healthy cluster", withinMs: 20_000, everyMs: 1000) {
-                CommandRunner.status(of: cluster) == [] ? "the store has the fault \(fault)" : nil
+                CommandRunner.status(of: cluster)?.isEmpty != false ? "the store has the fault \(fault)" : nil
             }
         }
         store.hold(nil)

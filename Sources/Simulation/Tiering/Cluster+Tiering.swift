@@ -64,7 +64,7 @@ extension Cluster {
         let isKept =
             log.spec.localRetentionMs == TopicSpec.longLocalRetentionMs && log.spec.retentionMs < 0
             && store?.options.skipsUploaded == false
-        if log.spec.evictsRecords, !isKept { log.loss.givenUpEnd = .max }
+        if log.spec.evictsRecords, !isKept { log.loss.willGiveUp() }
     }
 
     /// The uploaded records were given up. None of them is after the highest high watermark so far.

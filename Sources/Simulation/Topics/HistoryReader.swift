@@ -26,6 +26,7 @@ final class HistoryReader: ClientDriver {
         guard let (chosen, leader) = readable.randomElement(using: &world.workload),
             client.isConnected(to: leader.node.host)
         else { return }
+        if cluster.variesRequest(onceIn: 4) { return checkLatestOffset(of: chosen, at: leader, client) }
         if !chosen.spec.isCompacted, world.workload.once(in: 3) {
             return lookUp(in: chosen, at: leader, client)
         }
@@ -81,18 +82,40 @@ final class HistoryReader: ClientDriver {
         }
     }
 
-    private func lookUp(in log: RecordLedger, at leader: Cluster.Leader, _ client: KafkaClient) {
-        guard let time = log[randomOffset(in: log)]?.record.timestamp else { return }
-        let (wantsLargest, sentAt, knownEnd) = (world.workload.once(in: 4), world.now, log.end)
+    private func listOffset(
+        _ timestamp: Int64, of log: RecordLedger, at leader: Cluster.Leader, _ client: KafkaClient,
+        then didFind: @escaping (ListOffsetsResponse.ListOffsetsPartitionResponse) -> Void
+    ) {
         let partition = ListOffsetsRequest.ListOffsetsPartition(
-            partitionIndex: log.partition, currentLeaderEpoch: leader.epoch.value,
-            timestamp: wantsLargest ? -3 : time)
+            partitionIndex: log.partition, currentLeaderEpoch: leader.epoch.value, timestamp: timestamp)
         let topic = ListOffsetsRequest.ListOffsetsTopic(name: log.topicName, partitions: [partition])
-        let request = ListOffsetsRequest(replicaId: -1, topics: [topic], timeoutMs: 1000)
-        client.ask(request, version: 10, at: leader.node.host, patienceMs: 2000) { [self] response in
+        let (request, sentAt) = (
+            ListOffsetsRequest(replicaId: -1, topics: [topic], timeoutMs: 1000), world.now
+        )
+        client.ask(request, version: 10, at: leader.node.host, patienceMs: 2000) { response in
             guard let found = response.topics.first?.partitions.first, found.errorCode == 0,
                 log.certainSince <= sentAt
             else { return }
+            didFind(found)
+        }
+    }
+
+    /// A new leader must not answer before its high watermark has caught up (KIP-207).
+    private func checkLatestOffset(of log: RecordLedger, at leader: Cluster.Leader, _ client: KafkaClient) {
+        let state = cluster.state(of: log.topicName, partition: log.partition, in: cluster.newestImageEver)
+        guard state?.leaderEpoch == leader.epoch else { return }
+        listOffset(-1, of: log, at: leader, client) { [world, known = log.end] found in
+            world.check("the latest offset of \(log.id)") { () throws(Violation) in
+                try log.check(end: found.offset, known: known)
+            }
+        }
+    }
+
+    private func lookUp(in log: RecordLedger, at leader: Cluster.Leader, _ client: KafkaClient) {
+        guard let time = log[randomOffset(in: log)]?.record.timestamp else { return }
+        let (wantsLargest, knownEnd) = (world.workload.once(in: 4), log.end)
+        let timestamp: Int64 = wantsLargest ? -3 : time
+        listOffset(timestamp, of: log, at: leader, client) { [self] found in
             coverage.count(.timeLookUp)
             let (least, bound) =
                 wantsLargest
@@ -107,7 +130,7 @@ final class HistoryReader: ClientDriver {
             else { return }
             world.fail(
                 "a lookup by time finds the first match",
-                "\(log.id) at \(partition.timestamp): got \(found), missed offset \(missed ?? -1)")
+                "\(log.id) at \(timestamp): got \(found), missed offset \(missed ?? -1)")
         }
     }
 }

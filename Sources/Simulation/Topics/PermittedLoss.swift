@@ -5,7 +5,8 @@ struct PermittedLoss {
     private(set) var acknowledgedStart: Int64 = 0
     /// The operator has given up the uploaded records before this offset.
     var givenUpEnd: Int64 = 0
-    private var trims: [(offset: Int64, sentAtMs: Int64)] = []
+    private var previousGivenUpEnd: Int64 = 0
+    private var trims: [(offset: Int64, sentAtMs: Int64, isConfirmed: Bool)] = []
     /// The shortest that the topic has had.
     private var retentionMs: Int64?
     /// It can remove any record. The audit checks how many bytes are left.
@@ -25,10 +26,27 @@ struct PermittedLoss {
 
     mutating func willTrim(before offset: Int64, atMs time: Int64) {
         requestedStart = max(requestedStart, offset)
-        trims.append((offset, time))
+        trims.append((offset, time, false))
     }
 
-    mutating func didTrim(before offset: Int64) { acknowledgedStart = max(acknowledgedStart, offset) }
+    mutating func didTrim(before offset: Int64, newStart: Int64) {
+        if let index = trims.lastIndex(where: { $0.offset == offset }) { trims[index].isConfirmed = true }
+        // What was given up with the bucket differs between the replicas.
+        acknowledgedStart = max(acknowledgedStart, offset, givenUpEnd > 0 ? 0 : newStart)
+    }
+
+    /// An unknown number of uploaded records.
+    mutating func willGiveUp() { (previousGivenUpEnd, givenUpEnd) = (givenUpEnd, .max) }
+
+    /// The request has had no effect.
+    mutating func cancelGivingUp() { givenUpEnd = previousGivenUpEnd }
+
+    /// What has been applied to a deleted topic permits nothing in its successor.
+    mutating func forgetConfirmed() {
+        trims.removeAll(where: \.isConfirmed)
+        requestedStart = trims.map(\.offset).max() ?? 0
+        if givenUpEnd != .max { givenUpEnd = 0 }
+    }
 
     /// The log start offset may go back, because the storage that knew it was damaged or deleted.
     mutating func forgetAcknowledgements() { acknowledgedStart = 0 }

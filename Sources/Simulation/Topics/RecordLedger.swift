@@ -15,8 +15,15 @@ final class RecordLedger {
         var offset: Int64?
         /// When the record, or the commit of its transaction, was acknowledged.
         var confirmedAtMs: Int64 = .max
+        /// It was sent after a client had seen the log reach this offset.
+        var offsetMin: Int64 = 0
+        /// The records that its producer numbered before and after it, while both were in flight.
+        var neighbours: (earlier: Int?, later: Int?) = (nil, nil)
+        var isSentOnce: Bool = false
+        /// Why no reader may see it.
+        var exclusion: String?
 
-        var mayBeCommitted: Bool { transaction?.mayBeCommitted ?? true }
+        var mayBeCommitted: Bool { exclusion == nil && transaction?.mayBeCommitted ?? true }
         var dueAt: Int64? { record.schedule.flatMap { Int64($0) } }
         /// No member of a share group can process it while the faults last.
         var isPoison: Bool { record.id % 13 == 5 }
@@ -44,6 +51,9 @@ final class RecordLedger {
     private(set) var certainSince: Instant = Instant(nanoseconds: 0)
     /// The highest log start offset that a reader was told.
     var highestStart: Int64 = 0
+    /// The highest log start offset that any replica has had.
+    var replicasStart: () -> Int64 = { 0 }
+    private var knownReplicasStart: Int64 = 0
     private var idsByOffset: [Int64: Int] = [:]
     private var idsByKey: [Int: [Int]] = [:]
 
@@ -102,9 +112,24 @@ final class RecordLedger {
         let batch = entries.count..<entries.count + records.count
         for record in records {
             entries.append(
-                Entry(record: record, batch: batch, createdAt: world.now, transaction: transaction))
+                Entry(
+                    record: record, batch: batch, createdAt: world.now, transaction: transaction,
+                    offsetMin: end))
             idsByKey[record.key, default: []].append(record.id)
         }
+    }
+
+    func requireOrder(_ earlier: KeyedRecord, _ later: KeyedRecord) {
+        (entries[earlier.id].neighbours.later, entries[later.id].neighbours.earlier) = (later.id, earlier.id)
+    }
+
+    /// The batch with this record is never retried.
+    func willSendOnce(_ first: Int) { for id in entries[first].batch { entries[id].isSentOnce = true } }
+
+    /// The only attempt got an error which means that nothing was appended.
+    func refuse(_ first: Int) throws(Violation) {
+        for id in entries[first].batch { entries[id].exclusion = "was refused" }
+        if let offset = entries[first].offset { try checkNew(entries[first], at: offset) }
     }
 
     func acknowledge(_ first: KeyedRecord, at baseOffset: Int64) throws(Violation) {
@@ -128,12 +153,9 @@ final class RecordLedger {
             throw Violation("records are unchanged", "no producer sent \(record), found at \(offset)")
         }
         if idsByOffset[offset] == record.id { return entries[record.id] }
-        // A replica that was copied after a batch was deleted cannot recognize its retry.
-        if let known = entries[record.id].offset, !mayBeDeleted(min(known, offset)), !mayRepeatBatches {
-            throw Violation("a batch is appended once", "the record at \(known) is also at \(offset)")
-        }
         for id in entries[record.id].batch {
             let own = offset + Int64(id - record.id)
+            try checkNew(entries[id], at: own)
             if let other = idsByOffset.updateValue(id, forKey: own), other != id || own < 0 {
                 throw Violation(
                     "records keep their offsets", "offset \(own) has record \(id) and had \(other)")
@@ -145,6 +167,24 @@ final class RecordLedger {
         return entries[record.id]
     }
 
+    private func checkNew(_ entry: Entry, at offset: Int64) throws(Violation) {
+        if let exclusion = entry.exclusion {
+            throw Violation("only stored records are read", "the record at \(offset) \(exclusion)")
+        }
+        if let known = entry.offset {
+            // A replica that was copied after a batch was deleted cannot recognize its retry.
+            let first: Int64 = min(known, offset) - Int64(entry.record.id - entry.batch.lowerBound)
+            if known == offset || !entry.isSentOnce && (mayRepeatBatches || wasDeleted(first)) { return }
+            throw Violation("a batch is appended once", "the record at \(known) is also at \(offset)")
+        }
+        let lowest: Int64 = max(entry.offsetMin, entry.neighbours.earlier.flatMap { entries[$0].offset } ?? 0)
+        let bound: Int64 = entry.neighbours.later.flatMap { entries[$0].offset } ?? .max
+        guard offset < lowest || offset > bound else { return }
+        throw Violation(
+            "records are stored in the order they were sent",
+            "record \(entry.record.id) is at \(offset), and belongs between \(lowest) and \(bound)")
+    }
+
     // MARK: - Removals
 
     /// By the fastest clock so far.
@@ -154,14 +194,26 @@ final class RecordLedger {
 
     func mayBeDeleted(_ offset: Int64) -> Bool { loss.covers(offset, ageMs: ageMs(at: offset)) }
 
-    /// - Parameter bound: later records do not count.
+    /// A rule permits it, and a log start offset has really passed it.
+    func wasDeleted(_ offset: Int64) -> Bool {
+        guard mayBeDeleted(offset) else { return false }
+        if offset >= knownReplicasStart {
+            knownReplicasStart = max(knownReplicasStart, highestStart, replicasStart())
+        }
+        return offset < knownReplicasStart
+    }
+
+    /// - Parameter bound: the end of a whole copy, whose records have been placed. Later records do not count,
+    ///   and of the unseen ones only tombstones, since a value would be in the copy.
     func mayBeCompacted(_ offset: Int64, before bound: Int64 = .max) -> Bool {
         guard spec.isCompacted, !spec.delaysCompaction else { return false }
         guard let entry = self[offset] else { return true }
         if let transaction = entry.transaction, transaction.isCommitted != true { return true }
         if entry.record.isTombstone, mayExpire(tombstone: entry.record) { return true }
         return idsByKey[entry.record.key, default: []].contains { id in
-            entries[id].mayBeCommitted && entries[id].offset.map { $0 > offset && $0 < bound } ?? true
+            entries[id].mayBeCommitted
+                && entries[id].offset.map { $0 > offset && $0 < bound }
+                    ?? (bound == .max || entries[id].record.isTombstone)
         }
     }
 
@@ -171,6 +223,9 @@ final class RecordLedger {
 
     func mayBeRemoved(at offset: Int64) -> Bool { mayBeDeleted(offset) || mayBeCompacted(offset) }
 
+    /// Whether a consumer of this cluster may never get the record.
+    func mayBeSkipped(at offset: Int64) -> Bool { mayBeCompacted(offset) || wasDeleted(offset) }
+
     /// The operator is about to give up an unknown part of the log.
     func beginUncertainty() { certainSince = .distantFuture }
 
@@ -178,9 +233,20 @@ final class RecordLedger {
         for id in entries.indices where entries[id].offset ?? -1 >= kept {
             (entries[id].offset, entries[id].confirmedAtMs) = (nil, .max)
         }
+        for id in entries.indices { entries[id].offsetMin = min(entries[id].offsetMin, kept) }
         idsByOffset = idsByOffset.filter { $0.key < kept }
         (end, certainSince) = (min(end, kept), world.now)
         loss.forgetAcknowledgements()
+    }
+
+    /// Requests name a topic, so those that are still on their way may apply to the new one.
+    func topicWasRecreated() {
+        for id in entries.indices where entries[id].isSentOnce && entries[id].offset != nil {
+            entries[id].exclusion = "belongs to the deleted topic"
+        }
+        endUncertainty(keepingBefore: 0)
+        loss.forgetConfirmed()
+        (highestStart, knownReplicasStart) = (0, 0)
     }
 
     // MARK: - Reads
@@ -199,7 +265,8 @@ final class RecordLedger {
         var others = loss
         others.hasSizeLimit = false
         let last = offsets(from: 0, to: whole.start).last ?? -1
-        guard !spec.isCompacted, whole.byteCount < spec.retentionBytes / 2, let ageMs = ageMs(at: last),
+        guard !spec.isCompacted || spec.delaysCompaction, whole.byteCount < spec.retentionBytes / 2,
+            let ageMs = ageMs(at: last),
             !others.covers(last, ageMs: ageMs)
         else { return }
         throw Violation(

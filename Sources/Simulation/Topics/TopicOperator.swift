@@ -5,6 +5,7 @@ import Vocabulary
 final class TopicOperator: ClientDriver {
     let pauseMs: Int
     private(set) var coverage: TieringCoverage = TieringCoverage()
+    var hasLostBucket: Bool = false
     private unowned let cluster: Cluster
     private let logs: [RecordLedger]
     private let actions: [OperatorAction]
@@ -82,8 +83,7 @@ final class TopicOperator: ClientDriver {
         {
             [self] newStart in
             guard log.certainSince <= sentAt else { return }
-            // What was given up with the bucket differs between the replicas.
-            log.loss.didTrim(before: log.loss.givenUpEnd > 0 ? offset : max(offset, newStart))
+            log.loss.didTrim(before: offset, newStart: newStart)
             coverage.count(.deletion)
             guard let first = log[offset], first.batch == log[offset - 1]?.batch else { return }
             log.coverage.count(.deletionInsideBatch)
@@ -130,6 +130,19 @@ final class TopicOperator: ClientDriver {
                     cluster.limitGivenUpRecords(of: log)
                 }
             }
+        }
+    }
+
+    /// Limits the loss that an unanswered switch permits, once the metadata shows its outcome.
+    /// - Parameter isFinal: no request is on its way any more.
+    func settleSwitches(isFinal: Bool) {
+        guard cluster.store?.bucket.isLost == false, let image = cluster.newestImageEver else { return }
+        for log in logs where log.loss.givenUpEnd == .max && unsettled.contains(log.topicName) {
+            if image.isTiered(log.topicName) {
+                guard isFinal else { continue }
+                if !hasLostBucket { log.loss.cancelGivingUp() }
+            }
+            cluster.limitGivenUpRecords(of: log)
         }
     }
 

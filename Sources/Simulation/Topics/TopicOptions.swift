@@ -19,6 +19,8 @@ package struct TopicOptions: Sendable {
     var absenceMaxMs: Int64 = 86_400_000
     var replicas: ClosedRange<Int> = 2...3
     var hasClockSkew: Bool = false
+    /// Clients also write with acks=1, repeat old EndTxn requests, and ask for the latest offset.
+    var variesRequests: Bool = false
 
     // The presets.
     package var keyedPolicies: [TopicSpec.Policy] = [.compact, .compactDelete]

@@ -42,22 +42,23 @@ package struct TopicSpec: Sendable {
     init?(_ name: String, features list: String) {
         self.init(name)
         for word in list.split(separator: ",") {
-            switch word {
-            case "expiring": retentionMs = 3000
-            case "trimmed": isTrimmed = true
-            case "re-created": isRecreated = true
-            case "tiered": isTiered = true
-            case "switched": switchesTiering = true
-            case "evicted": localRetentionMs = 200
-            case "cached": localRetentionMs = Self.longLocalRetentionMs
-            case "queue": isQueue = true
-            case "validated": isValidated = true
-            case "uncompacted": delaysCompaction = true
-            default:
-                guard let policy = Policy(rawValue: String(word)) else { return nil }
+            if let policy = Policy(rawValue: String(word)) {
                 self.policy = policy
+            } else {
+                guard let feature = Self.features.first(where: { $0.key == word }) else { return nil }
+                feature.value(&self)
             }
         }
+    }
+
+    static var features: KeyValuePairs<String, (inout TopicSpec) -> Void> {
+        [
+            "expiring": { $0.retentionMs = 3000 }, "trimmed": { $0.isTrimmed = true },
+            "re-created": { $0.isRecreated = true }, "tiered": { $0.isTiered = true },
+            "switched": { $0.switchesTiering = true }, "evicted": { $0.localRetentionMs = 200 },
+            "cached": { $0.localRetentionMs = longLocalRetentionMs }, "queue": { $0.isQueue = true },
+            "validated": { $0.isValidated = true }, "uncompacted": { $0.delaysCompaction = true },
+        ]
     }
 
     static func drawn(_ name: String, from chance: inout SeededGenerator) -> TopicSpec {

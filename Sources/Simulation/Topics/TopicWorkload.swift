@@ -45,10 +45,16 @@ final class TopicWorkload {
         }
         clients = drivers.map(cluster.addKafkaClient(drivenBy:))
         cluster.noteLedgerTopics(logs.map(\.spec))
+        for log in logs {
+            log.replicasStart = { [weak cluster, id = log.id] in cluster?.highestLogStart(of: id)?.value ?? 0
+            }
+        }
         for node in cluster.nodes {
             node.didLog = { message in
                 if message.hasPrefix(Self.lostStateWarning) {
-                    for log in logs { log.mayRepeatBatches = true }
+                    for log in logs where log.spec.isTiered || log.spec.switchesTiering {
+                        log.mayRepeatBatches = true
+                    }
                 }
             }
         }
@@ -156,6 +162,7 @@ final class TopicWorkload {
     /// Reads everything, from the leaders and from each replica of a compacted topic. Call after `stop`.
     func audit() {
         requireFullISRs()
+        topicOperator.settleSwitches(isFinal: true)
         for log in logs where log.exists { read(log, from: 0, readsCommitted: true) }
         let checkers = checkers.filter(\.log.exists)
         cluster.require("the last stable offset of every replica reaches the log end", withinMs: 60_000) {
@@ -172,8 +179,12 @@ final class TopicWorkload {
     }
 
     private func read(_ log: RecordLedger, from start: Int64, readsCommitted: Bool) {
+        let trimmedEnd: Int64 = log.loss.acknowledgedStart
         let fetched = scanner.scan(log, from: start, reaching: log.end, readsCommitted: readsCommitted)
         world.check("scan of \(log.id)") { () throws(Violation) in
+            if fetched.start < trimmedEnd {
+                throw Violation("deleted records stay deleted", "offset \(fetched.start) can be read")
+            }
             if fetched.start > start { try log.check(logStart: fetched.start) }
             if start == 0 { try log.checkSize(of: fetched) }
             try log.check(fetched, readsCommitted: readsCommitted)

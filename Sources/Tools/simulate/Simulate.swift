@@ -142,6 +142,7 @@ struct Simulate: ParsableCommand {
             try play(seed, &tally)
             try file.append(["\(seed)"] + guide.newPairs(in: tally.pairs))
         }
+        if tally.runs == 0 { print("warning: no seed was run, because none can reach a pair that \(file.path) lacks") }
         print("\(guide.missing.count) possible pairs not reached: \(guide.missing.joined(separator: " "))")
     }
 
@@ -249,13 +250,22 @@ private struct Tally {
         if result.failure != nil { failed.append(result.seed) }
     }
 
-    /// The faults, actions and phases that the settings name, and no run has reached.
+    /// The features, faults, actions and phases that the settings name, and no run has reached.
     func omitted(_ settings: [String]) -> [String] {
         let phases: [String: TieringEvent] = ["losesObject=true": .lostObject, "endsDrill=true": .leaseExpiry, "trial=true": .trial]
         let prefixes = ["faults": "", "actions": "", "restore": "", "storeFaults": "store.", "lastingStoreFault": "store.", "sickness": "sick."]
+        let features: [String: (feature: Feature, need: String)] = [
+            "tiered": (.uploads, "objectStore=true"), "queue": (.queues, "shares=true"), "validated": (.schemas, "schemas=true"),
+            "applications": (.applications, "a topic"),
+        ]
         return settings.flatMap { setting -> [String] in
             if let phase = phases[setting] { return tiering[phase] == 0 ? [setting] : [] }
             let words = setting.split { $0 == "=" || $0 == "," }.map(String.init)
+            if words[0] == "topic" || setting == "applications=true" {
+                return words.compactMap { word in
+                    features[word].flatMap { pairs[.feature($0.feature), .feature($0.feature)] == 0 ? "\(word), which needs \($0.need)," : nil }
+                }
+            }
             let names = prefixes[words[0]].map { prefix in words.dropFirst().map { prefix + $0 } } ?? []
             return Activity.all.filter { names.contains($0.description) && pairs[$0, $0] == 0 }.map(\.description)
         }

@@ -51,6 +51,47 @@ struct RecordLedgerTests {
         #expect(throws: Violation.self) { try acknowledge(4, at: 1) }
     }
 
+    @Test(arguments: [false, true])
+    func `swapped batches of one producer are a violation`(seesLaterFirst: Bool) throws {
+        log.requireOrder(log.entries[2].record, log.entries[3].record)
+        let (first, second) = seesLaterFirst ? (3, 2) : (2, 3)
+        try acknowledge(first, at: Int64(5 - first))
+        #expect(throws: Violation.self) { try acknowledge(second, at: Int64(5 - second)) }
+    }
+
+    @Test func `a record follows those that were acknowledged before it was sent`() throws {
+        try acknowledge(2, at: 5)
+        log.add([Self.batch(9, at: 0).record], in: nil)
+        #expect(throws: Violation.self) { try acknowledge(9, at: 4) }
+        try acknowledge(9, at: 6)
+    }
+
+    @Test func `a refused record must not be read`() throws {
+        try log.refuse(2)
+        #expect(throws: Violation.self) { try log.check(fetched([0: 0, 1: 1, 2: 2]), readsCommitted: true) }
+        #expect(throws: Violation.self) { try log.refuse(1) }
+    }
+
+    @Test func `retention excuses a repeat or a hole only below a real log start`() throws {
+        log.loss.hasSizeLimit = true
+        let copy = PromotedCopy(try fetched([0: 0]), of: log, momentMs: .max)
+        #expect(throws: Violation.self) { try copy.check(mayLackTombstones: false) }
+        #expect(throws: Violation.self) { try acknowledge(0, at: 2) }
+        log.replicasStart = { 2 }
+        try copy.check(mayLackTombstones: false)
+        try acknowledge(0, at: 2)
+    }
+
+    @Test func `a re-created topic has neither the old records nor the old trims`() throws {
+        log.willSendOnce(0)
+        log.loss.willTrim(before: 2, atMs: 0)
+        log.loss.didTrim(before: 2, newStart: 2)
+        log.topicWasRecreated()
+        #expect(throws: Violation.self) { try acknowledge(0, at: 0) }
+        try acknowledge(2, at: 0)
+        #expect(throws: Violation.self) { try log.check(logStart: 1) }
+    }
+
     @Test func `a promoted copy must have what was acknowledged before the promotion`() throws {
         let (copy, nowMs) = (try fetched([0: 0]), log.world.wallClockMs)
         try PromotedCopy(copy, of: log, momentMs: nowMs).check(mayLackTombstones: false)
