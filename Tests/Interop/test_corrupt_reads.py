@@ -12,7 +12,8 @@ from wire import FETCH, Connection, batch, fetch_body, frame
 COUNT, ONE = 150, batch([b"value"])
 NO_SCRUB = {"log.scrub.interval.ms": 0}
 # The batch, the byte and the bit. The checksum covers none of these. The last 128 batches need no lookup.
-FLIPS = {"offset": (20, 7, 64), "last-offset": (149, 5, 16), "epoch": (149, 13, 16), "length": (140, 9, 16)}
+FLIPS = {"offset": (20, 7, 64), "last-offset": (149, 5, 16), "epoch": (149, 13, 16), "length": (140, 9, 16),
+         "lowered-epoch": (140, 12, 128)}
 
 
 def stored(directory):
@@ -57,6 +58,25 @@ def test_a_move_between_directories_stops_at_a_corrupt_batch_header(new_cluster,
     call(server, "AlterReplicaLogDirs", 2, dirs=[{"path": str(target), "topics": [{"name": "t", "partitions": [0]}]}])
     eventually(lambda: logged(server, "could not be moved"), 60)
     assert stored(source / "t-0").count(b"value") == COUNT
+
+
+def test_a_move_of_a_log_that_starts_inside_a_batch_has_a_corrupt_offset_repaired(new_cluster, tmp_path):
+    cluster, directories = new_cluster(3, NO_SCRUB | STEADY_ROLES), [tmp_path / "a", tmp_path / "b"]
+    server, pair = cluster.servers[0], batch([b"one", b"two"])
+    server.properties["log.dirs"] = ",".join(map(str, directories))
+    cluster.start().create("t", [[1, 2]])
+    cluster.wait_in_sync()
+    target, source = sorted(directories, key=lambda path: (path / "t-0").exists())
+    with Connection(server.address) as link:
+        assert [link.produce("t", 0, pair)[0] for _ in range(2)] == [0, 0]
+    trim = {"name": "t", "partitions": [{"partitionIndex": 0, "offset": 1}]}
+    call(server, "DeleteRecords", 2, topics=[trim], timeoutMs=30_000)
+    eventually(lambda: stored(source / "t-0").count(b"two") == 2, 60, what="the write of the segment")
+    with min(source.glob("t-0/*.log")).open("r+b") as segment:
+        segment.seek(len(pair) + 6)
+        segment.write(b"\x10")
+    call(server, "AlterReplicaLogDirs", 2, dirs=[{"path": str(target), "topics": [{"name": "t", "partitions": [0]}]}])
+    eventually(lambda: logged(server, "could not be moved") and logged(server, "Repaired corrupt batches"), 60)
 
 
 def test_a_flipped_bit_in_an_old_segment_is_repaired_before_it_is_served(new_cluster):

@@ -126,7 +126,8 @@ private struct LogReconciler {
         case .reset(let start): try log.truncateFully(startAt: start, now: now)
         case .moveStart(let start): try log.deleteRecordsDurably(before: min(start, log.endOffset), now: now)
         case .resume(let producers): if end <= producers.offset { try log.resume(after: producers, now: now) }
-        case .restart(let start, let batches): try log.restart(at: start, with: batches, now: now)
+        case .restart(let start, let batches):
+            try log.restart(at: start, with: batches, epochMax: partition.leaderEpoch, now: now)
         case .copy(let source, let start, let stores):
             try log.beginCopy(of: source, at: start, stores: stores, now: now)
         case .abandonCopy: do throws(DiskError) { try log.abandonCopy(now: now) } catch { throw .disk(error) }

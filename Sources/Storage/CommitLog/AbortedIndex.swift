@@ -61,6 +61,13 @@ struct AbortedTransactions: Sendable {
         }
     }
 
+    /// From the first record of any to the last marker.
+    var extent: (start: Offset, end: Offset)? {
+        let all = entries.values.joined().lazy
+        guard let first = all.map(\.firstOffset).min(), let last = all.map(\.lastOffset).max() else { return nil }
+        return (Offset(first), Offset(last.adding(1)))
+    }
+
     /// The one that a batch belongs to; nil where it is of none.
     subscript(header: BatchHeader) -> AbortedEntry? {
         guard header.isTransactional, let own = entries[header.producerID] else { return nil }

@@ -1,3 +1,4 @@
+import Records
 import Vocabulary
 
 /// Kafka's text for checkpoints, version 0: a line with the version, one with the count, then a row a line.
@@ -29,11 +30,16 @@ enum CheckpointText {
 
     /// Offsets by partition, as Kafka's three files have them. A log that starts at 0 is not named.
     static func encode(_ offsets: [TopicPartition: Offset], _ kind: CheckpointKind) -> [UInt8] {
-        encode(
-            offsets.filter { $0.value > 0 || kind != .logStartOffset }.sorted { $0.key < $1.key }.map {
-                "\($0.key.topic) \($0.key.partition) \($0.value)"
-            })
+        let rows: [String] = offsets.filter { $0.value > 0 || kind != .logStartOffset }.sorted { $0.key < $1.key }.map {
+            "\($0.key.topic) \($0.key.partition) \($0.value)"
+        }
+        // A wrong start offset would spread to the other replicas, and delete their records.
+        guard kind == .logStartOffset, !rows.isEmpty else { return encode(rows) }
+        return encode(["\(checksumRow.topic) 0 \(encode(rows).withUnsafeBytes { crc32c($0) })"] + rows)
     }
+
+    /// No topic can have this name, so releases that do not know the row ignore it.
+    private static let checksumRow: TopicPartition = TopicPartition(topic: "#crc", partition: 0)
 
     /// - Returns: nil when the file is damaged.
     static func offsets(_ bytes: [UInt8]) -> [TopicPartition: Offset]? {
@@ -43,6 +49,6 @@ enum CheckpointText {
             guard let partition = Int32(row[1]), let offset = Int64(row[2]), partition >= 0, offset >= 0 else { return nil }
             offsets[TopicPartition(topic: String(row[0]), partition: partition)] = Offset(offset)
         }
-        return offsets
+        return offsets.removeValue(forKey: checksumRow) == nil || encode(offsets, .logStartOffset) == bytes ? offsets : nil
     }
 }

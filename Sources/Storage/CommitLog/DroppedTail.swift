@@ -12,8 +12,9 @@ struct DroppedTail {
     private(set) var validBatchCount: Int = 0
     /// The position of the first valid batch in the segment where the tail starts.
     private(set) var nextValidPosition: Int64?
-    /// A power loss rarely leaves this: the old segment of a roll is fsynced no later than the new one.
-    private var hasValidLaterSegment: Bool = false
+    /// The end of the valid batches in later segments. A power loss rarely leaves any, except during a download:
+    /// the old segment of a roll is fsynced no later than the new one.
+    private var laterSegmentsEnd: Offset = 0
 
     init(of log: Log, segmentIndex: Int, position: Int64, offset: Offset) throws(DiskError) {
         (self.log, self.offset) = (log, offset)
@@ -25,7 +26,7 @@ struct DroppedTail {
             let valid = try later.soundBatches(log.disk, behind: -1, expected: later.baseOffset)
             parts += SavedTailWriter.parts(of: later, from: 0, later.baseOffset, valid: valid)
             validBatchCount += valid.count
-            hasValidLaterSegment = hasValidLaterSegment || !valid.isEmpty
+            laterSegmentsEnd = max(laterSegmentsEnd, valid.last?.end ?? 0)
         }
     }
 
@@ -48,7 +49,7 @@ struct DroppedTail {
             start.acceptsMissingSegments
             ? nil : SavedReplica(reading: log.directory, of: log.topicID, on: log.disk)
         replica?.mayBeTornWrite = !wasCommitted
-        let isLikelyAcknowledged = hasValidLaterSegment || wasCommitted
+        let isLikelyAcknowledged = laterSegmentsEnd > start.backupEnd || wasCommitted
         let isUnresolved = isLikelyAcknowledged || replica != nil
         func write(_ parts: [SavedTailWriter.Part]) throws(DiskError) -> String {
             let name = try SavedTailWriter.save(

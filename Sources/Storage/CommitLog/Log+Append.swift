@@ -70,16 +70,16 @@ extension Log {
     }
 
     /// Appends a leader's batches unchanged, up to the first one that is incomplete or invalid.
-    /// - Parameter epochMax: a lone batch of a later leader epoch is corrupt.
+    /// - Parameter epochMax: the leader's epoch. Nil if the batches' epochs need no check.
     /// - Throws: `unfitting` if the first batch is corrupt or does not continue this log.
     package func appendAsFollower(
-        _ bytes: UnsafeRawBufferPointer, epochMax: LeaderEpoch = LeaderEpoch(.max),
+        _ bytes: UnsafeRawBufferPointer, epochMax: LeaderEpoch? = nil,
         to target: AppendTarget = .file, now: Timestamp
     )
         throws(LogError)
         -> FollowerAppend
     {
-        var next = try validHeader(in: bytes, at: 0, epochMax: epochMax)
+        var next = try validHeader(in: bytes, at: 0, epochMax: epochMax, now: now)
         let first = next.map { Offset($0.baseOffset) } ?? endOffset
         var (position, maxTimestamp) = (0, Int64(-1))
         do {
@@ -96,7 +96,7 @@ extension Log {
                     )
                     // An invalid batch is the first of the next fetch, and is reported then.
                     next = try? validHeader(
-                        in: bytes, at: position, epochMax: epochMax)
+                        in: bytes, at: position, epochMax: epochMax, now: now)
                 }
             }
         } catch {
@@ -107,7 +107,7 @@ extension Log {
             maxTimestamp: Timestamp(milliseconds: maxTimestamp))
     }
 
-    package func appendAsFollower(_ bytes: [UInt8], epochMax: LeaderEpoch = LeaderEpoch(.max), now: Timestamp)
+    package func appendAsFollower(_ bytes: [UInt8], epochMax: LeaderEpoch? = nil, now: Timestamp)
         throws(LogError) -> FollowerAppend
     {
         let outcome: Result<FollowerAppend, LogError> = bytes.withUnsafeBytes { bytes in
@@ -122,13 +122,13 @@ extension Log {
 
     /// Nil if the batch is incomplete, as the last one of a fetch may be.
     private func validHeader(
-        in bytes: UnsafeRawBufferPointer, at position: Int, epochMax: LeaderEpoch
+        in bytes: UnsafeRawBufferPointer, at position: Int, epochMax: LeaderEpoch?, now: Timestamp
     )
         throws(LogError) -> BatchHeader?
     {
         let (available, magicPosition) = (bytes.count - position, 16)
         guard available > magicPosition else { return nil }
-        guard let header = try? BatchHeader(bytes.bytes, at: position), header.sizeInBytes <= available else {
+        guard var header = try? BatchHeader(bytes.bytes, at: position), header.sizeInBytes <= available else {
             if bytes[position + magicPosition] != 2 {
                 throw .unfitting("invalid batch header at byte \(position)")
             }
@@ -137,10 +137,13 @@ extension Log {
         guard header.baseOffset >= endOffset.value, header.lastOffsetDelta >= 0 else {
             throw .unfitting("offset \(header.baseOffset) does not follow \(endOffset.value - 1)")
         }
-        if header.baseOffset > endOffset.value || header.partitionLeaderEpoch > epochMax.value {
+        if header.baseOffset > endOffset.value
+            || header.partitionLeaderEpoch != sequencer.epochs.latest?.value
+        {
             let end = position + header.sizeInBytes
             try check(
-                header, before: end < bytes.count ? try? BatchHeader(bytes.bytes, at: end) : nil, epochMax)
+                &header, before: end < bytes.count ? try? BatchHeader(bytes.bytes, at: end) : nil, epochMax,
+                now)
         }
         guard
             batchChecksumHolds(
@@ -153,18 +156,21 @@ extension Log {
     }
 
     /// No checksum covers the base offset or the leader epoch, so the neighbours must confirm an unusual one.
-    private func check(_ header: BatchHeader, before next: BatchHeader?, _ epochMax: LeaderEpoch)
+    private func check(
+        _ header: inout BatchHeader, before next: BatchHeader?, _ epochMax: LeaderEpoch?, _ now: Timestamp
+    )
         throws(LogError)
     {
-        if let next, next.baseOffset <= header.lastOffset {
+        if let next, header.baseOffset > endOffset.value, next.baseOffset <= header.lastOffset {
             throw .unfitting("the batch after offset \(endOffset.value - 1) overlaps its successor")
         }
-        let epoch: Int32 = header.partitionLeaderEpoch
-        if epoch > epochMax.value, epoch != next?.partitionLeaderEpoch,
-            epoch != sequencer.epochs.latest?.value
-        {
-            throw .unfitting("the batch at offset \(header.baseOffset) has a later epoch than its leader")
+        let previous: LeaderEpoch? = sequencer.epochs.epoch(for: endOffset + -1)
+        guard let epochMax else { return }
+        guard let epoch = epochCheck.epoch(of: header, after: previous, before: next, max: epochMax, now: now)
+        else {
+            throw .unfitting("the leader epoch of the batch at offset \(header.baseOffset) is out of order")
         }
+        header.partitionLeaderEpoch = epoch
     }
 
     /// Readers see all the batches that `body` stages, or after an error none.

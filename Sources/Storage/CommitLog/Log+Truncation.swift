@@ -134,15 +134,20 @@ extension Log {
     }
 
     /// Replaces the log with `batches`, the first of which contains `start` and begins before it. They are not fsynced yet.
-    package func restart(at start: Offset, with batches: [UInt8], now: Timestamp) throws(LogError) {
+    @discardableResult
+    package func restart(
+        at start: Offset, with batches: [UInt8], epochMax: LeaderEpoch? = nil, now: Timestamp
+    ) throws(LogError) -> FollowerAppend {
         guard let first = try? BatchHeader(batches.span.bytes), first.baseOffset >= 0,
             first.lastOffset >= start.value,
             first.sizeInBytes <= batches.count,
             batchChecksumHolds(batches.span.bytes.extracting(0..<first.sizeInBytes), header: first)
         else { throw .unfitting("the batch at the log start offset \(start) is corrupt") }
         try truncateFully(startAt: Offset(first.baseOffset), now: now)
-        _ = try appendAsFollower(batches.withUnsafeBytes(repairingEmptyBatches) ?? batches, now: now)
+        let appended = try appendAsFollower(
+            batches.withUnsafeBytes(repairingEmptyBatches) ?? batches, epochMax: epochMax, now: now)
         try deleteRecordsDurably(before: start, now: now)
+        return appended
     }
 
     private func endMoved(to offset: Offset, now: Timestamp) throws(DiskError) {

@@ -18,6 +18,7 @@ package final class Log: @unchecked Sendable {
     /// Must learn of a truncation or a deletion before it happens. Nil for the metadata log.
     let checkpoints: Checkpoints?
     var sequencer: Sequencer
+    var epochCheck: EpochCheck = EpochCheck()
     var snapshots: SnapshotFiles = SnapshotFiles()
     var compaction: CompactionState = CompactionState()
     /// Nil while the log is idle.

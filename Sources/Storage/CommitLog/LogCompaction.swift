@@ -24,6 +24,7 @@ package struct LogCompaction {
         var segment: Int
         var position: Int64 = 0
         var hasChanged: Bool
+        var order: BatchOrder
     }
 
     private let reader: LogReader
@@ -34,6 +35,9 @@ package struct LogCompaction {
     /// Created by the first step, which reads the aborted transactions.
     private var filter: CompactionFilter?
     private var gathered: Offset
+    /// Where the index of aborted transactions must be verified, before it removes any record.
+    private var unverified: (start: Offset, next: Offset, end: Offset) = (0, 0, 0)
+    private var aborts: AbortedIndexCheck = AbortedIndexCheck()
     private var isGathering = true
     private var nextSegment = 0
     private var rewrite: Rewrite?
@@ -97,11 +101,18 @@ package struct LogCompaction {
         let end = plan.end
         if filter == nil {
             do throws(DiskError) {
-                filter = CompactionFilter(plan, aborted: try AbortedTransactions(plan.abortedIndexes, below: end, disk), bytesMax: bytesMax, now: now)
+                let aborted = try AbortedTransactions(plan.abortedIndexes, below: end, disk)
+                filter = CompactionFilter(plan, aborted: aborted, bytesMax: bytesMax, now: now)
+                if plan.reason != .repair, !plan.abortedIndexes.isEmpty {
+                    let extent = aborted.extent ?? (start: gathered, end: end)
+                    let start: Offset = max(min(extent.start, gathered), reader.startOffset)
+                    unverified = (start, start, min(max(extent.end, end), reader.endOffset))
+                }
             } catch {
                 throw error.reason == .notFound ? .stale : .disk(error)
             }
         }
+        guard try verifyAborted() else { return true }
         guard gathered < end else { return false }
         let bytes: [UInt8]
         // Retention or DeleteRecords has moved the log start.
@@ -110,13 +121,15 @@ package struct LogCompaction {
             throw error
         }
         byteCount += Int64(bytes.count)
-        var at = 0
+        var (at, order) = (0, BatchOrder(from: gathered))
         do throws(RecordError) {
             while at < bytes.count {
                 let header = try BatchHeader(bytes.span.bytes, at: at)
                 // The last segment ends in a gap.
                 if at == 0, header.lastOffset >= end.value { gathered = end }
                 guard header.lastOffset < end.value, filter!.hasRoom(for: header) else { return false }
+                guard header.sizeInBytes <= bytes.count - at else { throw .truncated(at: bytes.count) }
+                guard order.accepts(header, before: end) else { break }
                 try index(bytes.span.bytes.extracting(at..<at + header.sizeInBytes), header)
                 at += header.sizeInBytes
                 gathered = Offset(header.nextOffset)
@@ -124,8 +137,28 @@ package struct LogCompaction {
         } catch {
             throw .corrupted(path: plan.topicPartition.description, offset: gathered, position: -1, detail: "\(error)")
         }
+        if at < bytes.count { throw order.error(path: directory) }
         if bytes.isEmpty { gathered = end }
         return gathered < end
+    }
+
+    /// - Returns: false if there is more to verify.
+    private mutating func verifyAborted() throws(LogError) -> Bool {
+        let limit: Int64 = byteCount + Int64(Self.chunk)
+        while unverified.next < unverified.end {
+            if byteCount >= limit { return false }
+            let found: LogReader.Soundness
+            do { found = try reader.check(from: unverified.next, upTo: unverified.end, maxBytes: Self.chunk, checksEpochs: false, &aborts) } catch {
+                if case .disk(let cause) = error, cause.reason == .notFound { throw .stale }
+                throw error
+            }
+            switch found {
+            case .sound(let end, let count): (unverified.next, byteCount) = (max(end, unverified.next + 1), byteCount + Int64(count))
+            case .damaged(let damage, _): throw .corrupted(path: damage.path, offset: damage.offset, position: damage.position, detail: "invalid batch")
+            case .corruptAbortedIndex(let path, _): throw .corrupted(path: path, offset: unverified.start, position: -1, detail: "it does not match the transaction markers")
+            }
+        }
+        return true
     }
 
     private mutating func index(_ batch: RawSpan, _ header: BatchHeader) throws(RecordError) {
@@ -147,7 +180,7 @@ package struct LogCompaction {
         guard var current = rewrite else { return }
         let old = plan.segments[current.segment]
         if current.position < old.size {
-            let (count, overflow) = try copy(old, from: current.position, to: current.rest ?? current.fresh, &current.hasChanged)
+            let (count, overflow) = try copy(old, from: current.position, to: current.rest ?? current.fresh, &current.hasChanged, &current.order)
             guard count > 0 || overflow != nil else {
                 throw LogError.corrupted(path: old.path, offset: old.baseOffset, position: current.position, detail: "the segment ends in the middle of a batch")
             }
@@ -181,7 +214,7 @@ package struct LogCompaction {
             end += 1
         }
         let fresh = try Segment.create(disk, directory, first.baseOffset, suffix: LogPaths.cleaned, now: now)
-        return Rewrite(old: nextSegment..<end, fresh: fresh, segment: nextSegment, hasChanged: end > nextSegment + 1)
+        return Rewrite(old: nextSegment..<end, fresh: fresh, segment: nextSegment, hasChanged: end > nextSegment + 1, order: BatchOrder(from: first.baseOffset))
     }
 
     private mutating func finish(_ current: Rewrite, _ replace: Replace) throws {
@@ -246,10 +279,11 @@ package struct LogCompaction {
     /// Copies what stays of about a MiB.
     /// - Returns: how many bytes of the old segment that was, and the offset of the next batch if that does not fit.
     private mutating func copy(
-        _ old: SegmentView, from start: Int64, to fresh: Segment, _ hasChanged: inout Bool
+        _ old: SegmentView, from start: Int64, to fresh: Segment, _ hasChanged: inout Bool, _ order: inout BatchOrder
     ) throws -> (count: Int64, overflow: Offset?) {
         var bytes = try disk.readBytes(old.log, at: start, count: Int(min(Int64(Self.chunk), old.size - start)))
         let first = try BatchHeader(bytes.span.bytes, at: 0)
+        guard Int64(first.sizeInBytes) <= old.size - start else { return (0, nil) }
         if first.sizeInBytes > bytes.count { bytes = try disk.readBytes(old.log, at: start, count: first.sizeInBytes) }
         var at = 0
         var out: [UInt8] = []
@@ -269,6 +303,7 @@ package struct LogCompaction {
                 overflow = Offset(header.baseOffset)
                 break
             }
+            guard header.baseOffset >= old.baseOffset.value, order.accepts(header, before: old.endOffset) else { throw order.error(path: old.path) }
             switch kept {
             case .unchanged:
                 // The entry of a compacted transaction has no records left to hide, and misleads KafkaJS.

@@ -104,6 +104,7 @@ package struct LogLookUp: Sendable {
             guard reader.holds(segment, cuts: cuts) else { throw .stale }
             throw .disk(error)
         }
+        guard reader.holds(segment, cuts: cuts) else { throw .stale }
         return found.sorted { $0.firstOffset < $1.firstOffset }
     }
 

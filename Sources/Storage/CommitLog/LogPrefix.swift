@@ -73,6 +73,9 @@ package final class LogPrefix {
             let replay = ProducerReplay(log, now: now)
             // A replica that began to copy in the middle of a transaction has indexed only its later part.
             if !aborted.allSatisfy(indexed.contains) {
+                // Readers must not see the emptied indexes.
+                log.reader.withdraw()
+                defer { log.publish(afterRewrite: true) }
                 try replay.rebuildAbortedIndexes()
                 try log.store.flushActiveIndexes()
             }
@@ -119,7 +122,7 @@ extension Log {
             let (first, end) = (max(entry.start, start, firstSegmentOffset), min(next, startOffset))
             guard first < end else { continue }
             for offset in [first, end + -1] {
-                guard let header = try header(at: offset), header.baseOffset < end.value,
+                guard let header = try segments.header(at: offset), header.baseOffset < end.value,
                     header.partitionLeaderEpoch != entry.epoch.value
                 else { continue }
                 throw .unfitting(
@@ -129,17 +132,6 @@ extension Log {
             _ = epochs.assign(entry.epoch, startOffset: first)
         }
         prepend(epochs)
-    }
-
-    private func header(at offset: Offset) throws(LogError) -> BatchHeader? {
-        let segment = segments[segments.index(for: offset)]
-        guard let place = try segments.batch(at: offset, in: segment) else { return nil }
-        do throws(DiskError) {
-            let bytes = try segment.file.readBytes(at: place.position, count: place.size, disk)
-            return try? BatchHeader(bytes.span.bytes)
-        } catch {
-            throw .disk(error)
-        }
     }
 
     fileprivate func prepend(_ earlier: LeaderEpochs) {

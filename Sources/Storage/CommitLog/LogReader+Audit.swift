@@ -26,11 +26,11 @@ extension LogReader {
 
     /// The offset of the first recent batch that is corrupt in its file.
     package func corruptOffsetInTail() throws(LogError) -> Offset? {
-        var next = tailStart
+        var (next, aborts) = (tailStart, AbortedIndexCheck())
         let end = endOffset
         while next < end {
-            switch try check(from: next, upTo: end, maxBytes: 1 << 20) {
-            case .sound(let reached, _): next = max(reached, next + 1)
+            switch try check(from: next, upTo: end, maxBytes: 1 << 20, &aborts) {
+            case .sound(let reached, _), .corruptAbortedIndex(_, let reached): next = max(reached, next + 1)
             case .damaged(let damage, _): return damage.offset
             }
         }

@@ -49,14 +49,17 @@ extension LogReader {
         case sound(upTo: Offset, byteCount: Int)
         /// - segmentEnd: where the next segment begins.
         case damaged(LogRepair.Damage, segmentEnd: Offset)
+        /// The file does not match the abort marker before `end`.
+        case corruptAbortedIndex(path: String, end: Offset)
     }
 
     /// Looks whether the checksums hold of about `maxBytes` from `start` on; the records from `bound` on are left alone.
     ///
     /// - Throws: `stale` when the log was cut meanwhile.
-    package func check(from start: Offset, upTo bound: Offset, maxBytes: Int) throws(LogError) -> Soundness {
+    package func check(from start: Offset, upTo bound: Offset, maxBytes: Int, checksEpochs: Bool = true, _ aborts: inout AbortedIndexCheck) throws(LogError) -> Soundness {
         let cuts = beginning.cuts
         guard start < bound, let segment = try segment(endingBehind: start, cuts: cuts) else { return .sound(upTo: bound, byteCount: 0) }
+        aborts.restartIfTruncated(cuts)
         let found: Soundness
         do throws(DiskError) {
             var search = SegmentSearch(segment, disk: disk)
@@ -65,22 +68,23 @@ extension LogReader {
             case .damaged:
                 // It may lie before: only what is read from the beginning tells which offset is due there.
                 let first = BatchPlace(position: 0, baseOffset: segment.baseOffset.value, size: 0)
-                found = try check(segment, from: first, upTo: bound, maxBytes: .max)
-            case .batch(let place): found = try check(segment, from: place, upTo: bound, maxBytes: maxBytes)
+                found = try check(segment, from: first, upTo: bound, maxBytes: .max, checksEpochs, &aborts)
+            case .batch(let place): found = try check(segment, from: place, upTo: bound, maxBytes: maxBytes, checksEpochs, &aborts)
             }
         } catch {
             throw .disk(error)
         }
+        if case .sound = found { return found }
         // What was cut while it was read was no damage.
-        if case .damaged = found, !holds(segment, cuts: cuts) { throw .stale }
+        if !holds(segment, cuts: cuts) { throw .stale }
         return found
     }
 
     private func check(
-        _ segment: SegmentView, from place: BatchPlace, upTo bound: Offset, maxBytes: Int
+        _ segment: SegmentView, from place: BatchPlace, upTo bound: Offset, maxBytes: Int, _ checksEpochs: Bool, _ aborts: inout AbortedIndexCheck
     ) throws(DiskError) -> Soundness {
         var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size, chunk: min(maxBytes, 1 << 20))
-        let epochs = history
+        let (epochs, logStart) = (history, startOffset)
         var (at, next) = (place.position, Offset(place.baseOffset))
         // The checksum covers neither offset nor epoch. Compaction leaves gaps; an offset that is too high for what follows has rotted.
         var doubt: (position: Int64, offset: Offset)?
@@ -93,8 +97,12 @@ extension LogReader {
             case .batch(let header):
                 let base = Offset(header.baseOffset)
                 guard base >= next, Offset(header.nextOffset) <= segment.endOffset,
-                    header.partitionLeaderEpoch == epochs.epoch(at: base)?.value ?? header.partitionLeaderEpoch
+                    !checksEpochs || header.partitionLeaderEpoch == epochs.epoch(at: base)?.value ?? header.partitionLeaderEpoch
                 else { return damaged() }
+                let control = header.isControl ? try scanner.bytes(at: at, count: header.sizeInBytes) : nil
+                guard try aborts.matches(header, control.flatMap { TransactionMarker($0.bytes, header) }, in: segment, logStart: logStart, disk) else {
+                    return .corruptAbortedIndex(path: LogPaths.file(segment.directory, segment.baseOffset, ".txnindex"), end: Offset(header.nextOffset))
+                }
                 doubt = base > next ? (at, next) : nil
                 at += Int64(header.sizeInBytes)
                 next = Offset(header.nextOffset)

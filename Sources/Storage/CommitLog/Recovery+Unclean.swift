@@ -206,11 +206,14 @@ extension Recovery {
         var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size, chunk: Int(min(256 << 10, segment.size)))
         // The replay has just written and fsynced what the journal had.
         var (durableBytes, checkpointedBytes) = (position, position)
+        var hasGap: Bool = false
         scan: while true {
             var found = try scanner.checkedHeader(at: position)
             if case .batch(let header) = found {
                 if header.baseOffset < end.value || !segment.canHold(header.lastOffset) {
                     found = .damaged("unexpected base offset \(header.baseOffset) after offset \(end)")
+                } else if !hasGap, position > 0, isRaised(header, after: end, at: position, in: segment) {
+                    throw LogError.corrupted(path: segment.path, offset: end, position: position, detail: "unexpected base offset \(header.baseOffset) in the last batch")
                 } else if let next, header.nextOffset > next.value {
                     throw LogError.corrupted(
                         path: segment.path, offset: Offset(header.baseOffset), position: position,
@@ -224,6 +227,7 @@ extension Recovery {
             case .batch(let header):
                 segment.note(header, at: position, interval: log.config.indexIntervalBytes)
                 log.sequencer.noteEpoch(of: header)
+                if header.baseOffset > end.value { hasGap = true }
                 end = Offset(header.nextOffset)
                 position += Int64(header.sizeInBytes)
                 report.batchesScanned += 1
@@ -240,6 +244,14 @@ extension Recovery {
             log.store.syncs.add(segment.log)
         }
         return end
+    }
+
+    /// Whether the log's last batch, which no successor confirms, follows a gap that one flipped bit explains.
+    /// Other replicas would take such a log for the longest. The gap may be real if the log was once compacted, so the batch must not be truncated.
+    private func isRaised(_ header: BatchHeader, after end: Offset, at position: Int64, in segment: Segment) -> Bool {
+        (header.baseOffset ^ end.value).nonzeroBitCount == 1 && segment === log.active && position + Int64(header.sizeInBytes) == segment.size
+            && check != nil && !start.acceptsMissingSegments && !log.config.cleanupCompact
+            && Offset(header.nextOffset) > max(start.durableOffset ?? 0, log.checkpoints?.marks(of: log.topicPartition, log.topicID).highWatermark ?? 0)
     }
 
     private func verifyChecksums(of segment: Segment, upTo limit: Int64) throws {
@@ -302,6 +314,14 @@ extension Recovery {
                 // The time index covers every indexed batch, unless it was shortened.
                 if expectedLast != nil, segment.maxTimestamp < header.maxTimestamp { return nil }
                 expectedLast = nil
+                // Compaction leaves the active segment alone, so one of its batches ends at the recovery point.
+                if header.nextOffset > point.value, end.value + Int64(header.lastOffsetDelta) + 1 == point.value, segment === log.active,
+                    start.clean || header.baseOffset != point.value
+                {
+                    throw LogError.corrupted(
+                        path: segment.path, offset: end, position: position,
+                        detail: "unexpected base offset \(header.baseOffset); the log was fsynced up to offset \(point)")
+                }
                 if header.baseOffset >= point.value { return (position, end) }
                 if strict, segment.bytesSinceEntry > log.config.indexIntervalBytes { return nil }
                 segment.note(header, at: position, interval: log.config.indexIntervalBytes)

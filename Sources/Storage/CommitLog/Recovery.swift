@@ -39,6 +39,7 @@ struct Recovery {
         try loadEpochs()
         log.snapshots = SnapshotFiles(offsets: inventory.snapshots)
         if try !openClean() { try openUnclean() }
+        try verifyLastEpoch()
         try loadTransactions(lacksAborted: lacksAborted)
         if hasAcceptedGap, log.sequencer.producers.states.values.contains(where: { $0.coordinatorEpoch >= 0 || $0.currentTransactionStart >= 0 }) {
             report.warnings.append(
@@ -88,13 +89,16 @@ struct Recovery {
 
     /// A `.txnindex` has no checksum. The zeros that a power loss can leave in it would hide committed records of producer 0.
     private func hasInvalidAbortedEntry() throws(DiskError) -> Bool {
-        var isInvalid = false
+        var (isInvalid, stable) = (false, Int64(0))
         for (index, segment) in segments.enumerated() where segment.abortedCount > 0 {
             var previous = segment.baseOffset.value - 1
             let end = log.segments.endOffset(at: index).value
             try segment.aborted.forEach(disk) { entry in
                 if entry.lastOffset <= max(previous, entry.firstOffset) || entry.lastOffset >= end { isInvalid = true }
-                previous = entry.lastOffset
+                // A reader stops at an entry whose last stable offset is past its range.
+                if entry.firstOffset < stable { isInvalid = true }
+                (previous, stable) = (entry.lastOffset, entry.lastStableOffset)
+                if stable > previous.adding(1) { isInvalid = true }
             }
         }
         return isInvalid
@@ -186,6 +190,20 @@ struct Recovery {
         }
         log.sequencer.setEpochs(epochs)
         areEpochsKnown = true
+    }
+
+    /// The last epoch decides what a follower truncates, and neither the file nor the batches' field has a checksum.
+    private func verifyLastEpoch() throws(LogError) {
+        let entries = log.sequencer.epochs.entries.filter { $0.startOffset < log.endOffset }
+        guard check != nil, !start.acceptsMissingSegments, !start.requiresExactRange, let last = entries.last else { return }
+        for offset in [log.endOffset + -1] + (entries.count > 1 ? [last.startOffset + -1, last.startOffset] : []) {
+            guard let header = try? log.segments.header(at: offset), header.partitionLeaderEpoch >= 0, header.lastOffset >= log.startOffset.value,
+                (header.partitionLeaderEpoch == last.epoch.value) != (header.lastOffset >= last.startOffset.value)
+            else { continue }
+            throw .corrupted(
+                path: log.directory + "/" + LogPaths.epochs, offset: offset, position: 0,
+                detail: "epoch \(last.epoch) starts at offset \(last.startOffset), but the batch at \(header.baseOffset) has epoch \(header.partitionLeaderEpoch)")
+        }
     }
 
     /// The log is as it was left: only its last few batches are looked at, to be sure of it.

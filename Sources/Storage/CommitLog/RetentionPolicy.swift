@@ -81,6 +81,14 @@ struct RetentionPolicy {
         guard now.milliseconds.subtracting(Self.newestTime(of: segment)) > config.retentionMs else {
             return false
         }
+        // The time index has no checksum.
+        if let named = try? segments.header(at: segment.maxTimestampOffset),
+            named.lastOffset == segment.maxTimestampOffset.value,
+            named.maxTimestamp > segment.maxTimestamp
+        {
+            try indexes.rebuild(segment)
+            return false
+        }
         return try !hasUnindexedRecords(in: segment, since: now.milliseconds.subtracting(config.retentionMs))
     }
 

@@ -1,4 +1,5 @@
 import Ports
+import Records
 import Vocabulary
 
 /// A log's segments with their offset ranges. Valid until the log changes.
@@ -26,6 +27,18 @@ struct SegmentList: RandomAccessCollection {
     func endOffset(at index: Int) -> Offset { startOffset(at: index + 1) }
     func endOffset(of segment: Segment) -> Offset { endOffset(at: index(for: segment.baseOffset)) }
     func view(at index: Int) -> SegmentView { segments[index].view(endOffset: endOffset(at: index)) }
+
+    /// Of the first batch that ends at or after `offset`, in the segment that holds it.
+    func header(at offset: Offset) throws(LogError) -> BatchHeader? {
+        let segment = segments[index(for: offset)]
+        guard let place = try batch(at: offset, in: segment) else { return nil }
+        do throws(DiskError) {
+            let bytes = try segment.file.readBytes(at: place.position, count: BatchHeader.byteCount, disk)
+            return try? BatchHeader(bytes.span.bytes)
+        } catch {
+            throw .disk(error)
+        }
+    }
 
     /// The segment's first batch that ends at or after `offset`.
     func batch(at offset: Offset, in segment: Segment) throws(LogError) -> BatchPlace? {

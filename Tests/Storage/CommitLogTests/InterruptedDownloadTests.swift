@@ -16,7 +16,8 @@ struct InterruptedDownloadTests {
     }
 
     @Test func `a sole replica is truncated at a gap only if the bucket has all that follows`() throws {
-        #expect(try reopen(backupEnd: 12).endOffset == 4)
+        let log = try reopen(backupEnd: 12)
+        #expect(log.endOffset == 4 && log.checkpoints?.savedTails.unresolved == [])
         #expect(throws: LogError.self) { try reopen(backupEnd: 11) }
     }
 }

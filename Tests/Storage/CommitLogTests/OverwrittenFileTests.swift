@@ -28,7 +28,10 @@ struct OverwrittenFileTests {
         case .olderSegment: try disk.writeBytes(#require(disk.bytes(of: path(0))), to: file, at: 0)
         }
         for _ in 0..<4 {
-            guard case .damaged(let damage, _) = try log.reader.check(from: 4, upTo: 8, maxBytes: 1000) else {
+            var aborts = AbortedIndexCheck()
+            guard
+                case .damaged(let damage, _) = try log.reader.check(from: 4, upTo: 8, maxBytes: 1000, &aborts)
+            else {
                 break
             }
             #expect(try LogRepair(log).replace(damage, with: Array(original[Int(damage.position)...])))

@@ -12,6 +12,7 @@ import Vocabulary
 ///     damaged                  another replica is asked for the batch, and the next one where that does not help
 final class LogScrub: Work, @unchecked Sendable {
     enum Phase: Sendable { case reading, paused, damaged, done }
+    enum CopyReason { case compactedBatch, unreadable(DiskError), abortedIndex(path: String) }
 
     private(set) var phase = Phase.reading
     /// The one that is read, and what is damaged there.
@@ -25,13 +26,14 @@ final class LogScrub: Work, @unchecked Sendable {
     private(set) var mended = 0
     /// Batches that no other replica could give, or that the disk does not let us read.
     private(set) var lost = 0
-    /// Logs that only a whole new copy repairs: unreadable ones, and compacted ones with a corrupt batch.
-    private(set) var needingCopy: [(partition: Partition, readError: DiskError?)] = []
+    /// Logs that only a whole new copy repairs.
+    private(set) var needingCopy: [(partition: Partition, reason: CopyReason)] = []
     private(set) var failure: (disk: BrokerDisk, error: DiskError)?
 
     private var waiting: [(partition: Partition, from: Offset)]
     private var next: Offset = 0
     private var isCompacted = false
+    private var aborts: AbortedIndexCheck = AbortedIndexCheck()
     private var offered: [UInt8] = []
 
     private let bytesAtOnce: Int
@@ -88,16 +90,19 @@ final class LogScrub: Work, @unchecked Sendable {
                 continue
             }
             do throws(LogError) {
-                switch try reader.check(from: max(next, reader.startOffset), upTo: partition.highWatermark, maxBytes: 1 << 20) {
+                switch try reader.check(from: max(next, reader.startOffset), upTo: partition.highWatermark, maxBytes: 1 << 20, &aborts) {
                 case .sound(let end, let byteCount):
                     next = max(end, next + 1)
                     bytesLeft -= byteCount
+                case .corruptAbortedIndex(let path, let end):
+                    if needingCopy.last?.partition !== partition { needingCopy.append((partition, .abortedIndex(path: path))) }
+                    (next, bytesLeft) = (max(end, next + 1), 0)
                 case .damaged(let found, _) where lastMended?.path == found.path && lastMended?.position == found.position:
                     lost += 1
                     leave()
                 // Replicas compact for themselves: what another has would not fit.
                 case .damaged(_, let end) where isCompacted:
-                    needingCopy.append((partition, nil))
+                    needingCopy.append((partition, .compactedBatch))
                     lost += 1
                     segmentEnd = end
                     skipSegment()
@@ -110,7 +115,7 @@ final class LogScrub: Work, @unchecked Sendable {
                 // One sector that cannot be read is no reason to give up the whole directory: its other logs serve on.
                 if case .disk(let error) = error, case .io = error.reason {
                     lost += 1
-                    needingCopy.append((partition, error))
+                    needingCopy.append((partition, .unreadable(error)))
                 }
                 leave()  // Or it was cut meanwhile: the next round sees it.
             }
@@ -121,7 +126,7 @@ final class LogScrub: Work, @unchecked Sendable {
 
     private func take() -> Partition? {
         guard let (partition, from) = waiting.popLast() else { return nil }
-        (self.partition, next) = (partition, from)
+        (self.partition, next, aborts) = (partition, from, AbortedIndexCheck())
         isCompacted = partition.storage.isCompacted
         return partition
     }

@@ -117,14 +117,26 @@ package final class LogScrubber {
 
     func stepEnded(_ scrub: LogScrub) {
         if let (disk, error) = scrub.failure { disks.failed(disk, error) }
-        for (partition, readError) in scrub.needingCopy where partition.offlineReason == nil {
+        for (partition, reason) in scrub.needingCopy where partition.offlineReason == nil {
             losses.replaceCorrupt(partition)
-            loop.log(
-                .error,
-                readError == nil
-                    ? "A compacted log is corrupt; it is copied again if other replicas are in sync. Otherwise see 'Recover a sole replica' in the manual."
-                    : "A log cannot be read; check the disk. It is copied again if other replicas are in sync.",
-                partition.id.logFields + (readError.map { [("reason", "\($0)")] } ?? []))
+            let fields = partition.id.logFields
+            switch reason {
+            case .compactedBatch:
+                loop.log(
+                    .error,
+                    "A compacted log is corrupt; it is copied again if other replicas are in sync. Otherwise see 'Recover a sole replica' in the manual.",
+                    fields)
+            case .unreadable(let error):
+                loop.log(
+                    .error,
+                    "A log cannot be read; check the disk. It is copied again if other replicas are in sync.",
+                    fields + [("reason", "\(error)")])
+            case .abortedIndex(let path):
+                loop.log(
+                    .error,
+                    "A transaction index is corrupt; the log is copied again if other replicas are in sync. Otherwise stop the broker and delete the file, which the next start rebuilds.",
+                    fields + [("file", path)])
+            }
         }
         isRunning = false
         guard scrub.phase == .done else { return paused = scrub }

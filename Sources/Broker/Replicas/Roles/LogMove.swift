@@ -74,6 +74,9 @@ final class LogMove: Work, @unchecked Sendable {
         self.now = now
     }
 
+    /// The end of what has been copied and checked.
+    var copiedEnd: Offset { Offset(reached.load(ordering: .relaxed)) }
+
     /// Offsets that the copy lacks.
     var lag: Int64 { max(0, partition.logEnd.value - reached.load(ordering: .relaxed)) }
 
@@ -165,13 +168,13 @@ final class LogMove: Work, @unchecked Sendable {
     }
 
     private func append(_ bytes: [UInt8], of source: LogReader, to log: Log) throws(LogError) {
-        if log.sizeBytes == 0, let first = try? BatchHeader(bytes.span.bytes), first.baseOffset < log.endOffset.value {
-            return try log.restart(at: log.endOffset, with: bytes, now: now)
-        }
-        let (from, end, epoch) = (log.endOffset, source.endOffset, source.history.latestEpoch ?? LeaderEpoch(.max))
+        let (from, end, epoch) = (log.endOffset, source.endOffset, source.history.latestEpoch)
         guard source.cutCount == cuts else { throw .stale }
         let batches = bytes.withUnsafeBytes(repairingEmptyBatches) ?? bytes
-        let appended = try log.appendAsFollower(batches, epochMax: epoch, now: now)
+        let startsInsideBatch = log.sizeBytes == 0 && (try? BatchHeader(bytes.span.bytes).baseOffset) ?? .max < from.value
+        let appended =
+            try startsInsideBatch
+            ? log.restart(at: from, with: batches, epochMax: epoch, now: now) : log.appendAsFollower(batches, epochMax: epoch, now: now)
         guard appended.byteCount == batches.count, appended.end <= end else { throw .unfitting("a batch at or after offset \(from) is corrupt") }
     }
 

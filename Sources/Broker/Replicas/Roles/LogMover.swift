@@ -215,6 +215,11 @@ package final class LogMover: LoopService {
                     .error, "A replica could not be moved to another log directory.",
                     move.partition.id.logFields + [("reason", "\(failure.error)")])
             }
+            switch failure.error {
+            case .unfitting, .corrupted:
+                loop.post(.control(ReplicaFault.suspected(move.partition, from: move.copiedEnd)))
+            default: break
+            }
             if case .disk(let error) = failure.error, !failure.isOfSource, error.concernsWholeDisk {
                 disks.failed(move.disk, error)
             }
