@@ -13,9 +13,7 @@ from broker import eventually
 from cluster import SHORT_WAITS, with_retries
 from segments import partition_batches, segment_files, written_batches
 from share_wire import call
-from test_bit_flips import (
-    COMPACT, COUNT, EXPECTED, QUICK, RECORDS, compact, elect_first, flip, read, start, with_control,
-)
+from test_bit_flips import COMPACT, EXPECTED, QUICK, compact, elect_first, flip, read, start, with_control
 from wire import Connection
 
 
@@ -51,7 +49,7 @@ def transact(cluster, transactions):
         written_batches(server.partition_directory("t"), 2 * len(transactions))
 
 
-KEYS = [key for key, _ in RECORDS]
+KEYS, COUNT = [key for _, key in EXPECTED], len(EXPECTED)
 
 
 @with_control

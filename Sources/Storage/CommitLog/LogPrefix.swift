@@ -75,9 +75,18 @@ package final class LogPrefix {
             if !aborted.allSatisfy(indexed.contains) {
                 // Readers must not see the emptied indexes.
                 log.reader.withdraw()
-                defer { log.publish(afterRewrite: true) }
-                try replay.rebuildAbortedIndexes()
-                try log.store.flushActiveIndexes()
+                do throws(DiskError) {
+                    try log.disk.waitingForDescriptors { () throws(DiskError) in
+                        try replay.rebuildAbortedIndexes()
+                        try log.store.flushActiveIndexes()
+                    }
+                } catch {
+                    // Even a full disk must stop the directory. The next start rebuilds the indexes.
+                    throw DiskError(
+                        .offline, "rebuild", log.directory,
+                        detail: "the transaction indexes are incomplete: \(error)")
+                }
+                log.publish(afterRewrite: true)
             }
             log.sequencer.restore(log.sequencer.producers, lastAborted: try replay.lastAborted())
             log.prepend(staged.sequencer.epochs)

@@ -45,7 +45,8 @@ extension Recovery {
         // Later epochs are found in the batches again.
         var trusted = log.sequencer.epochs
         _ = trusted.truncate(to: point)
-        log.sequencer.setEpochs(trusted)
+        // The file must lose them too, since they may have been truncated before the crash.
+        log.sequencer.setEpochs(trusted, changedFrom: point)
         // Unless retention has deleted them. An empty log must not claim an older epoch for its last offset.
         if point < log.segments[0].baseOffset { log.sequencer.setEpochs(LeaderEpochs(), changedFrom: point) }
         var end = log.segments[0].baseOffset

@@ -297,6 +297,18 @@ struct RecoveryTests {
         #expect(report.warnings.isEmpty == isMissing)
     }
 
+    @Test func `an epoch that was truncated before a crash leaves the checkpoint file`() throws {
+        let disk = SimulatedDisk()
+        let (log, _) = try twoSegments(disk)
+        var stale = log.epochs
+        _ = stale.assign(LeaderEpoch(99), startOffset: log.endOffset)
+        try log.close()
+        let file = "\(directory)/leader-epoch-checkpoint"
+        disk.setBytes(stale.encode(), of: file)
+        try openLog(disk, from: log.endOffset, clean: false, config: log.config).0.close()
+        #expect(disk.bytes(of: file) == log.epochs.encode())
+    }
+
     @Test func `what an unfinished act left behind goes, what is not ours stays`() throws {
         let disk = SimulatedDisk()
         let (log, base) = try twoSegments(disk)
