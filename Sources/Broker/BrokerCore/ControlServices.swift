@@ -29,6 +29,7 @@ package final class ControlServices: LoopService {
     package let storage: StorageVerifier
     let loader: PartitionLoader
     let reconciler: Reconciler
+    private let caching: CachingAgreement
     let scrubber: LogScrubber
     let cleaner: LogCleaner
     package let deleter: RecordDeleter
@@ -75,6 +76,7 @@ package final class ControlServices: LoopService {
             loop: loop, topics: topics, controller: controller, roles: roles, leaderChanges: leaderChanges,
             provisioner: provisioner,
             deferred: deferredLogs, mover: mover, losses: losses)
+        caching = CachingAgreement(loop: loop, reconciler: reconciler)
         scrubber = LogScrubber(loop: loop, disks: disks, losses: losses)
         cleaner = LogCleaner(loop: loop, topics: topics, disks: disks, mover: mover, scrubber: scrubber)
         deleter = RecordDeleter(loop: loop, controller: controller, disks: disks)
@@ -139,6 +141,7 @@ package final class ControlServices: LoopService {
         closedLogs.tick()
         if loop.phase == .serving {
             initialTopics.create()
+            caching.tick()
             scrubber.tick()
             cleaner.startIfDue()
         }

@@ -57,7 +57,9 @@ package final class DataServices {
                 fetcher.connect(to: leader, catchesUp: catchesUp, callback)
             case .adopt(let partition): fetcher.adopt(partition)
             case .fetchBatch(let partition, let offset, let broker, let callback):
-                BatchFetcher(loop: loop, peers: peers).fetch(partition, at: offset, from: broker, callback)
+                PeerQueries(loop: loop, peers: peers).fetch(partition, at: offset, from: broker, callback)
+            case .readWriteCaching(let broker, let callback):
+                PeerQueries(loop: loop, peers: peers).readWriteCaching(of: broker, callback)
             }
         }
     }

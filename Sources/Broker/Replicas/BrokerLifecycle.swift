@@ -97,6 +97,12 @@ package struct BrokerLifecycle {
         for warning in directory.warnings {
             loop.log(.warning, "A log directory needed repair.", name + [("reason", warning)])
         }
+        if directory.hasUnreportedLoss, directory.journalReport?.damagedWrites ?? 0 == 0 {
+            loop.log(
+                .error,
+                "A log directory may lack acknowledged records. They are lost unless another replica has them.",
+                name)
+        }
     }
 
     package func registrationRejected(_ error: MetadataError) {

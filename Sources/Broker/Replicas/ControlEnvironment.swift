@@ -45,6 +45,8 @@ package final class ControlEnvironment {
     package var brokerEpoch: Int64 = -1
     package var phase: Phase = .registering
     package var isStopped: Bool = false
+    /// Set by `CachingAgreement`.
+    var mayCacheByDefault: Bool = true
     package private(set) var configs: TopicConfigs
 
     package init(broker: Broker, directories: [OpenedDirectory], now: Moment) {
@@ -68,7 +70,7 @@ package final class ControlEnvironment {
 
     /// Applies the image's broker configuration.
     package func reconfigure() {
-        configs = TopicConfigs(effectiveConfigs, topicResolvers)
+        configs = TopicConfigs(effectiveConfigs, topicResolvers, mayCacheByDefault: mayCacheByDefault)
         schedule.configure(configs, now: turn.now)
         let throttles = broker.throttles
         throttles.leader.limit(to: configs[ReplicationProperties.leaderReplicationThrottledRate])

@@ -19,11 +19,16 @@ package final class TopicConfigs: Sendable, SettingSource {
     /// What a topic has that says nothing itself; most do not.
     private let plain: TopicConfig
     private let hasRemoteStorage: Bool
+    /// The broker's configured default.
+    let wantsWriteCaching: Bool
 
-    init(_ configs: EffectiveConfigs, _ resolvers: [Resolver] = []) {
+    init(_ configs: EffectiveConfigs, _ resolvers: [Resolver] = [], mayCacheByDefault: Bool = true) {
         self.resolvers = resolvers
         self.configs = configs
-        defaults = configs.topicDefaults()
+        var defaults = configs.topicDefaults()
+        wantsWriteCaching = defaults.writeCaching
+        defaults.writeCaching = wantsWriteCaching && mayCacheByDefault
+        self.defaults = defaults
         hasRemoteStorage = configs.hasRemoteStorage
         producerIDExpirationMs = Int64(configs[LogProperties.producerIDExpirationMs])
         plain = TopicConfig(defaults, producerIDExpirationMs: producerIDExpirationMs)

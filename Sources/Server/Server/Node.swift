@@ -53,6 +53,9 @@ package final class Node: Sendable {
         let tls = try TLSMaterial.loadAll(settings, logger: logger)
         for warning in settings.warnings { logger.log(warning) }
         try settings.saslServices.start(logger)
+        let layout = DirectoryLayout(settings)
+        guard layout.errors.isEmpty else { throw SettingsProblems(problems: layout.errors) }
+        for warning in layout.warnings { logger.warning("A journal is not durable.", metadata: ["reason": "\(warning.message)"]) }
         try Self.checkDirectories(settings)
         let disks = try Self.openDisks(settings.logDirs, budget, logger)
         let journals = try Self.openJournalDisks(settings, disks, budget)

@@ -20,6 +20,9 @@ extension LogDirectory {
         path.split(separator: "/").dropLast().last.flatMap { partition(named: String($0)) }
     }
 
+    /// Whether a broker renames or removes a subdirectory with this name, unless the metadata knows it.
+    package static func isReserved(_ name: String) -> Bool { partition(named: name) != nil || name.hasSuffix(deletedSuffix) }
+
     /// `orders-0` is partition 0 of `orders`; names of deleted and stray directories are none.
     static func partition(named name: String) -> TopicPartition? {
         guard let dash = name.utf8.lastIndex(of: UInt8(ascii: "-")), dash != name.startIndex else {

@@ -5,6 +5,7 @@ package struct MountTable {
     private typealias Entry = (source: String, point: String, type: String)
 
     private var mounted: Set<String> = []
+    private var types: [String: String] = [:]
     private var missing: [String] = []
 
     package init() { self.init(read: HostResources.contents, resolve: Self.resolved) }
@@ -13,7 +14,8 @@ package struct MountTable {
     package init(read: (String) -> String?, resolve: (String) -> String) {
         // A chroot without /proc gives no evidence.
         guard let mounts = read("/proc/self/mounts") else { return }
-        mounted = Set(Self.entries(in: mounts).map(\.point))
+        for entry in Self.entries(in: mounts) { types[entry.point] = entry.type }
+        mounted = Set(types.keys)
         for entry in Self.entries(in: read("/etc/fstab") ?? "") where entry.type != "tmpfs" {
             let point = resolve(entry.point)
             // A bind mount of a directory on a missing volume shows what lies beneath that.
@@ -26,9 +28,18 @@ package struct MountTable {
 
     /// The mount point of a missing volume that would contain the path, whose links must be resolved.
     package func missingVolume(containing path: String) -> String? {
-        let deepest = (missing + mounted).filter { (path + "/").utf8.starts(with: ($0 + "/").utf8) }
-            .max { $0.utf8.count < $1.utf8.count }
-        return deepest.flatMap { missing.contains($0) ? $0 : nil }
+        Self.deepest(of: missing + mounted, containing: path).flatMap { missing.contains($0) ? $0 : nil }
+    }
+
+    /// Whether a reboot erases the path, whose links must be resolved.
+    package func isInMemory(_ path: String) -> Bool {
+        ["tmpfs", "ramfs"].contains(types[Self.deepest(of: Array(types.keys), containing: path) ?? "/"])
+    }
+
+    private static func deepest(of points: [String], containing path: String) -> String? {
+        points.filter { (path + "/").utf8.starts(with: ($0 + "/").utf8) }.max {
+            $0.utf8.count < $1.utf8.count
+        }
     }
 
     /// An absolute path without symbolic links. Its last components need not exist.

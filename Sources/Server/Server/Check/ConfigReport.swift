@@ -161,6 +161,9 @@ package struct ConfigReport {
 
     /// A file is often checked before its directories are formatted, or on another machine.
     private mutating func checkDirectories(formatsAtStart: Bool) {
+        let layout = DirectoryLayout(settings)
+        errors += layout.errors
+        warnings += layout.warnings
         do { try Node.checkDirectories(settings) } catch {
             if settings.logDirs.contains(where: { access($0 + "/meta.properties", F_OK) == 0 }) {
                 errors += error.problems

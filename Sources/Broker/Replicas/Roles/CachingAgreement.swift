@@ -1,0 +1,55 @@
+import BrokerRuntime
+import HashTreeCollections
+import Metadata
+import Partitions
+import Vocabulary
+
+/// Suspends this broker's default of `write.caching=true` while another broker lacks it. That broker, as a leader,
+/// would wait for fsyncs that this one never makes. Only the other broker knows its file, so it is asked.
+package final class CachingAgreement {
+    private static let intervalMs: Int64 = 500
+
+    private let loop: ControlEnvironment
+    private let reconciler: Reconciler
+    private var asking: Set<BrokerID> = []
+    private var fsyncing: Set<BrokerID> = []
+    private var nextRound: Instant = Instant(nanoseconds: .min)
+
+    package init(loop: ControlEnvironment, reconciler: Reconciler) {
+        (self.loop, self.reconciler) = (loop, reconciler)
+    }
+
+    package func tick() {
+        guard loop.configs.wantsWriteCaching, loop.now >= nextRound else { return }
+        nextRound = loop.now.adding(milliseconds: Self.intervalMs)
+        fsyncing = fsyncing.filter { loop.image.brokers[$0] != nil }
+        apply()
+        for broker in loop.image.brokersByID
+        where broker.id != loop.nodeID && !broker.isFenced && !broker.endpoints.isEmpty {
+            if asking.insert(broker.id).inserted { ask(broker.id) }
+        }
+    }
+
+    private func ask(_ id: BrokerID) {
+        let callback = LoopCallback<Bool?>(on: .control) { [unowned self] caches in
+            asking.remove(id)
+            guard let caches else { return }
+            if caches { fsyncing.remove(id) } else { fsyncing.insert(id) }
+            apply()
+        }
+        loop.post(Mail(FollowerTask.readWriteCaching(of: id, callback), to: LoopID(0)))
+    }
+
+    private func apply() {
+        guard loop.mayCacheByDefault != fsyncing.isEmpty, !loop.isStopped else { return }
+        loop.mayCacheByDefault = fsyncing.isEmpty
+        loop.reconfigure()
+        reconciler.noteDefaultsChanged()
+        guard let other = fsyncing.min() else {
+            return loop.log(.info, "All brokers have write.caching now, so it takes effect.")
+        }
+        loop.log(
+            .warning, "The broker's write.caching has no effect until all brokers have it.",
+            [("broker.without", "\(other)")])
+    }
+}
