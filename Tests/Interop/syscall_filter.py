@@ -1,6 +1,6 @@
 """Runs a command under a seccomp filter, as container runtimes and systemd do.
 
-Usage: syscall_filter.py (no-io-uring | no-ipv6 | no-cachestat | only=NAME,NAME,...) COMMAND...
+Usage: syscall_filter.py (no-io-uring | old-io-uring | no-ipv6 | no-cachestat | only=NAME,NAME,...) COMMAND...
 """
 
 import ctypes
@@ -36,6 +36,8 @@ def load(policy: str) -> None:
 
     if policy == "no-io-uring":
         add(ERRNO | errno.EPERM, number("io_uring_setup"))
+    elif policy == "old-io-uring":
+        add(ERRNO | errno.EINVAL, number("io_uring_register"))
     elif policy == "no-ipv6":
         add(ERRNO | errno.EAFNOSUPPORT, number("socket"), Comparison(0, EQUALS, socket.AF_INET6, 0))
     elif policy == "no-cachestat":

@@ -34,17 +34,21 @@ WRAP(memcpy, ADD(MEMCPY_BYTES, c)) WRAP(memmove, ADD(MEMCPY_BYTES, c))
 void *malloc(size_t size) { ADD(ALLOCATIONS, 1); return __libc_malloc(size); }
 void *calloc(size_t count, size_t size) { ADD(ALLOCATIONS, 1); return __libc_calloc(count, size); }
 
-long syscall(long number, ARGS) {
-    REAL(syscall);
-    ADD(number == SYS_io_uring_enter ? IO_URING_CALLS : OTHER_CALLS, 1);
-    return real(number, a, b, c, d, e, f);
-}
-
 // From the monotonic time in SLOW_SINCE on, clocks and timeouts run SLOWDOWN times slower.
 static long nanoseconds(const long *time) { return time[0] * SECOND + time[1]; }
 static long since_slowed(const long *time) { return slots[SLOW_SINCE] ? nanoseconds(time) - slots[SLOW_SINCE] : 0; }
 static void shift(long *time, long by) { by += nanoseconds(time); time[0] = by / SECOND; time[1] = by % SECOND; }
 static int stretch(int ms) { return !slots[SLOW_SINCE] || ms <= 0 ? ms : ms < 1000 / SLOWDOWN ? ms * SLOWDOWN : 1000; }
+
+long syscall(long number, ARGS) {
+    REAL(syscall);
+    ADD(number == SYS_io_uring_enter ? IO_URING_CALLS : OTHER_CALLS, 1);
+    if (number == SYS_io_uring_enter && e) {
+        long *timeout = ((long **)e)[2], ms = nanoseconds(timeout) / 1000000;
+        shift(timeout, (stretch(ms) - ms) * 1000000);
+    }
+    return real(number, a, b, c, d, e, f);
+}
 
 WRAP(epoll_wait, ADD(POLLS, 1); d = stretch(d))
 WRAP(epoll_pwait, ADD(POLLS, 1); d = stretch(d))

@@ -1,5 +1,5 @@
-// Writes past the page cache that are on the disk when they are reported, without a thread that waits: io_uring, by its system
-// calls, since a few writes at a time need no library.
+// One loop's io_uring, by its system calls, since a few operations at a time need no library. It makes durable writes without a
+// thread that waits. From Linux 6.15 on, one call also submits a turn's sends and writes, and waits for epoll.
 #define _GNU_SOURCE
 #include "clinux.h"
 
@@ -8,7 +8,9 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -16,15 +18,29 @@
 #define IORING_SETUP_COOP_TASKRUN (1U << 8)
 #endif
 
+// Linux 6.15 added these, and older headers lack them.
+enum { OP_EPOLL_WAIT = 59, ENTER_NO_IOWAIT = 1 << 7, FEAT_NO_IOWAIT = 1 << 17 };
+enum { SUBMISSIONS = 2 * NT_RING_SENDS, COMPLETIONS = 1024, EVENTS = 255 };
+static const uint64_t SEND_TAG = 1ULL << 62, EPOLL_TAG = 1ULL << 63;
+
+// Not in the ring, because the kernel cancels a wait only some time after its ring is closed.
+static _Thread_local struct epoll_event found[EVENTS];
+
 struct nt_ring {
     int fd;
     unsigned entries;
     void *submissions, *completions;
     size_t submissions_size, completions_size;
     struct io_uring_sqe *slots;
-    _Atomic unsigned *submission_tail, *completion_head, *completion_tail;
+    _Atomic unsigned *submission_head, *submission_tail, *completion_head, *completion_tail;
     unsigned *submission_mask, *submission_order, *completion_mask;
     struct io_uring_cqe *results;
+    int can_poll, polls;
+    enum { UNARMED, ARMED, FIRED } epoll_state;
+    int found_count, sent[NT_RING_SENDS];
+    // The completions of writes that `nt_ring_next` has not taken.
+    struct { uint64_t token; int outcome; } ended[COMPLETIONS];
+    unsigned ended_head, ended_tail;
 };
 
 static void *map(int fd, size_t size, off_t offset) {
@@ -38,13 +54,13 @@ nt_ring *nt_ring_create(void) {
     // More may end at once than are submitted at once.
     // COOP_TASKRUN: a loop makes system calls often, so a completion need not interrupt it.
     facts.flags = IORING_SETUP_CQSIZE | IORING_SETUP_COOP_TASKRUN;
-    facts.cq_entries = 1024;
+    facts.cq_entries = COMPLETIONS;
     nt_ring *ring = calloc(1, sizeof *ring);
     if (!ring) return NULL;
-    ring->fd = (int)syscall(SYS_io_uring_setup, 8, &facts);
+    ring->fd = (int)syscall(SYS_io_uring_setup, SUBMISSIONS, &facts);
     if (ring->fd < 0 && errno == EINVAL) {  // Before Linux 5.19.
         facts.flags = IORING_SETUP_CQSIZE;
-        ring->fd = (int)syscall(SYS_io_uring_setup, 8, &facts);
+        ring->fd = (int)syscall(SYS_io_uring_setup, SUBMISSIONS, &facts);
     }
     if (ring->fd < 0 || !(facts.features & IORING_FEAT_CQE_SKIP)) {
         int reason = ring->fd < 0 ? errno : EOPNOTSUPP;
@@ -66,6 +82,8 @@ nt_ring *nt_ring_create(void) {
         return NULL;
     }
     char *submissions = ring->submissions, *completions = ring->completions;
+    ring->can_poll = (facts.features & FEAT_NO_IOWAIT) != 0;
+    ring->submission_head = (void *)(submissions + facts.sq_off.head);
     ring->submission_tail = (void *)(submissions + facts.sq_off.tail);
     ring->submission_mask = (void *)(submissions + facts.sq_off.ring_mask);
     ring->submission_order = (void *)(submissions + facts.sq_off.array);
@@ -86,55 +104,116 @@ void nt_ring_destroy(nt_ring *ring) {
 
 int nt_ring_descriptor(const nt_ring *ring) { return ring->fd; }
 
-static struct io_uring_sqe *entry_at(nt_ring *ring, unsigned place) {
-    unsigned slot = place & *ring->submission_mask;
+int nt_ring_begin_polling(nt_ring *ring) {
+    uint64_t space[2 + OP_EPOLL_WAIT + 1] = {0};
+    struct io_uring_probe *probe = (void *)space;
+    ring->polls = ring->can_poll && syscall(SYS_io_uring_register, ring->fd, IORING_REGISTER_PROBE, probe, OP_EPOLL_WAIT + 1) == 0
+        && (probe->ops[OP_EPOLL_WAIT].flags & IO_URING_OP_SUPPORTED);
+    return ring->polls;
+}
+
+static void complete(nt_ring *ring, uint64_t token, int outcome) {
+    if (token == EPOLL_TAG) {
+        ring->epoll_state = FIRED;
+        ring->found_count = outcome;
+    } else if (token & SEND_TAG) {
+        ring->sent[token % NT_RING_SENDS] = outcome < 0 ? 0 : outcome;
+    } else {
+        ring->ended[ring->ended_tail % COMPLETIONS].token = token;
+        ring->ended[ring->ended_tail++ % COMPLETIONS].outcome = outcome;
+    }
+}
+
+static void read_completions(nt_ring *ring) {
+    unsigned head = *ring->completion_head;
+    for (; head != *ring->completion_tail; head++) {
+        struct io_uring_cqe *result = &ring->results[head & *ring->completion_mask];
+        complete(ring, result->user_data, result->res);
+    }
+    atomic_store_explicit(ring->completion_head, head, memory_order_release);
+}
+
+static unsigned queued(nt_ring *ring) { return *ring->submission_tail - *ring->submission_head; }
+
+// Submits what is queued. Returns how many entries the kernel has refused.
+static unsigned enter(nt_ring *ring, unsigned awaited, unsigned flags, struct io_uring_getevents_arg *limit) {
+    syscall(SYS_io_uring_enter, ring->fd, queued(ring), awaited, flags, limit, limit ? sizeof *limit : 0);
+    // What the kernel has not taken must not be taken later: a link does not span two submissions.
+    unsigned refused = queued(ring), head = *ring->submission_head;
+    atomic_store_explicit(ring->submission_tail, head, memory_order_release);
+    if (!ring->polls) return refused;
+    for (unsigned i = 0; i < refused; i++) complete(ring, ring->slots[(head + i) & *ring->submission_mask].user_data, -EAGAIN);
+    read_completions(ring);
+    return refused;
+}
+
+void nt_ring_submit(nt_ring *ring) {
+    if (queued(ring)) enter(ring, 0, 0, NULL);
+}
+
+// The kernel reads the entry only in `enter`.
+static struct io_uring_sqe *add_entry(nt_ring *ring, uint8_t opcode, int fd, const void *bytes, size_t count, uint64_t token) {
+    if (queued(ring) == ring->entries) nt_ring_submit(ring);
+    unsigned tail = *ring->submission_tail, slot = tail & *ring->submission_mask;
     ring->submission_order[slot] = slot;
-    struct io_uring_sqe *entry = &ring->slots[slot];
-    memset(entry, 0, sizeof *entry);
+    struct io_uring_sqe *entry = memset(&ring->slots[slot], 0, sizeof *entry);
+    entry->opcode = opcode;
+    entry->fd = fd;
+    entry->addr = (uint64_t)(uintptr_t)bytes;
+    entry->len = (unsigned)count;
+    entry->user_data = token;
+    atomic_store_explicit(ring->submission_tail, tail + 1, memory_order_release);
     return entry;
 }
 
 int nt_ring_write(nt_ring *ring, int fd, const void *bytes, size_t count, int64_t position, uint64_t token) {
-    // Every slot is free again once its write has been submitted, which is at once.
-    unsigned tail = atomic_load_explicit(ring->submission_tail, memory_order_relaxed);
+    if (queued(ring) + 2 > ring->entries) nt_ring_submit(ring);
     // A write and the flush behind it, and not one write with RWF_DSYNC: the kernel ends such a one in a thread that is bound to
     // the processor which the disk interrupts, and where others keep that busy it waits for them, 4 ms each time.
-    struct io_uring_sqe *entry = entry_at(ring, tail);
-    entry->opcode = IORING_OP_WRITE;
+    struct io_uring_sqe *entry = add_entry(ring, IORING_OP_WRITE, fd, bytes, count, token);
     entry->flags = IOSQE_IO_LINK;
-    entry->fd = fd;
-    entry->addr = (uint64_t)(uintptr_t)bytes;
-    entry->len = (unsigned)count;
     entry->off = (uint64_t)position;
-    entry->user_data = token;
-    entry = entry_at(ring, tail + 1);
-    entry->opcode = IORING_OP_FSYNC;
-    entry->fd = fd;
-    entry->fsync_flags = IORING_FSYNC_DATASYNC;
-    entry->user_data = token;
-    atomic_store_explicit(ring->submission_tail, tail + 2, memory_order_release);
-    long taken;
-    do taken = syscall(SYS_io_uring_enter, ring->fd, 2, 0, 0, NULL, 0);
-    while (taken < 0 && errno == EINTR);
-    if (taken < 0) taken = 0;
-    // What the kernel has not taken must not be taken later: a link does not span two submissions.
-    atomic_store_explicit(ring->submission_tail, tail + (unsigned)taken, memory_order_release);
-    return (int)taken;
+    add_entry(ring, IORING_OP_FSYNC, fd, NULL, 0, token)->fsync_flags = IORING_FSYNC_DATASYNC;
+    return ring->polls ? 2 : 2 - (int)enter(ring, 0, 0, NULL);
+}
+
+void nt_ring_send(nt_ring *ring, int fd, const void *bytes, size_t count, int slot) {
+    struct io_uring_sqe *entry = add_entry(ring, IORING_OP_SEND, fd, bytes, count, SEND_TAG | (uint64_t)slot);
+    // MSG_DONTWAIT ends the send within its submission. MSG_WAITALL makes a short one a failure, and only those are reported.
+    entry->msg_flags = MSG_NOSIGNAL | MSG_DONTWAIT | MSG_WAITALL;
+    entry->flags = IOSQE_CQE_SKIP_SUCCESS;
+    ring->sent[slot] = (int)count;
+}
+
+int nt_ring_sent(const nt_ring *ring, int slot) { return ring->sent[slot]; }
+
+int nt_ring_poll(nt_ring *ring, int epoll, nt_event *events, int timeout_ms) {
+    read_completions(ring);
+    if (ring->epoll_state == UNARMED) {
+        add_entry(ring, OP_EPOLL_WAIT, epoll, found, EVENTS, EPOLL_TAG);
+        ring->epoll_state = ARMED;
+    }
+    struct __kernel_timespec timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000000LL};
+    struct io_uring_getevents_arg limit = {.ts = (uint64_t)(uintptr_t)&timeout};
+    if (ring->epoll_state == FIRED) {
+        nt_ring_submit(ring);
+    } else {
+        // Without the last flag, an idle broker would count as waiting for its disk.
+        enter(ring, timeout_ms > 0 && ring->ended_head == ring->ended_tail, IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG | ENTER_NO_IOWAIT, &limit);
+    }
+    if (ring->epoll_state != FIRED) return 0;
+    ring->epoll_state = UNARMED;
+    if (ring->found_count < 0) return nt_epoll_wait(epoll, events, EVENTS, timeout_ms > 0);
+    for (int i = 0; i < ring->found_count; i++) events[i] = (nt_event){found[i].data.u64, found[i].events};
+    return ring->found_count;
 }
 
 int nt_ring_next(nt_ring *ring, uint64_t *token, int *outcome) {
-    unsigned head = atomic_load_explicit(ring->completion_head, memory_order_relaxed);
-    if (head == atomic_load_explicit(ring->completion_tail, memory_order_acquire)) return 0;
-    struct io_uring_cqe *found = &ring->results[head & *ring->completion_mask];
-    *token = found->user_data;
-    *outcome = found->res;
-    atomic_store_explicit(ring->completion_head, head + 1, memory_order_release);
+    read_completions(ring);
+    if (ring->ended_head == ring->ended_tail) return 0;
+    *token = ring->ended[ring->ended_head % COMPLETIONS].token;
+    *outcome = ring->ended[ring->ended_head++ % COMPLETIONS].outcome;
     return 1;
 }
 
-int nt_ring_wait(nt_ring *ring) {
-    long outcome;
-    do outcome = syscall(SYS_io_uring_enter, ring->fd, 0, 1, IORING_ENTER_GETEVENTS, NULL, 0);
-    while (outcome < 0 && errno == EINTR);
-    return outcome < 0 ? -1 : 0;
-}
+void nt_ring_wait(nt_ring *ring) { enter(ring, ring->ended_head == ring->ended_tail, IORING_ENTER_GETEVENTS, NULL); }

@@ -114,8 +114,18 @@ int nt_ring_write(nt_ring *ring, int fd, const void *bytes, size_t count, int64_
 /// Takes what has ended: 1, with its token, and 0 where all of it is on stable storage; 0 when there is nothing. What failed may be told
 /// twice: how many bytes were written or a negative errno value, then that there was no flush.
 int nt_ring_next(nt_ring *ring, uint64_t *token, int *outcome);
-/// Waits until something has ended.
-int nt_ring_wait(nt_ring *ring);
+/// Waits until something has ended, or for a signal.
+void nt_ring_wait(nt_ring *ring);
+/// Returns 0 before Linux 6.15. Otherwise writes are only queued from now on, and `nt_ring_poll` replaces the descriptor.
+int nt_ring_begin_polling(nt_ring *ring);
+#define NT_RING_SENDS 32
+/// Queues a send that does not wait for the socket. `slot` is below NT_RING_SENDS.
+void nt_ring_send(nt_ring *ring, int fd, const void *bytes, size_t count, int slot);
+/// After the submission: how many bytes the socket took, which is 0 after an error.
+int nt_ring_sent(const nt_ring *ring, int slot);
+void nt_ring_submit(nt_ring *ring);
+/// Submits, and waits for epoll, a write's completion or a short send. Returns up to 255 events, or -1.
+int nt_ring_poll(nt_ring *ring, int epoll, nt_event *events, int timeout_ms);
 
 // ---- process ---------------------------------------------------------------------------------------------------
 

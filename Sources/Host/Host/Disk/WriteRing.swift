@@ -18,6 +18,9 @@ final class WriteRing {
         var hasFailed: Bool
     }
 
+    /// If there is one, the loop waits through it and not for `descriptor`.
+    let batch: SubmissionBatch?
+    private static let writesMax: Int = 256
     private let ring: OpaquePointer
     /// A few per log directory, until `takeEnded`.
     private var writes: [Write] = []
@@ -25,12 +28,13 @@ final class WriteRing {
     private var lastToken: UInt64 = 0
 
     /// Nil where the kernel has no io_uring, or forbids it: the pool for syncs does it all then.
-    init?(logger: Logger) {
+    init?(logger: Logger, batches: Bool) {
         guard let ring = nt_ring_create() else {
             Self.reportUnavailable(errno, to: logger)
             return nil
         }
         self.ring = ring
+        batch = batches ? SubmissionBatch(ring: ring) : nil
     }
 
     private static let hasReported = Atomic(false)
@@ -59,14 +63,16 @@ final class WriteRing {
 
     /// - Returns: false when the file system cannot write past the page cache, or the kernel does not want to.
     func begin(_ request: SyncRequest) -> Bool {
-        guard let write = request.write, let disk = request.disk as? PosixDisk,
+        guard writes.count < Self.writesMax, let write = request.write, let disk = request.disk as? PosixDisk,
             let descriptor = disk.directDescriptor(of: write.file)
         else { return false }
         lastToken += 1
         let taken = nt_ring_write(ring, descriptor, write.bytes.baseAddress, write.bytes.count, write.position, lastToken)
         guard taken > 0 else { return false }
+        let start: Instant = SystemClock.instant()
+        batch?.queued(byteCount: write.bytes.count, at: start)
         // Without its fdatasync, the write is repeated by a thread once the kernel is done with the bytes.
-        writes.append(Write(token: lastToken, request: request, start: SystemClock.instant(), completionsLeft: taken, hasFailed: taken < 2))
+        writes.append(Write(token: lastToken, request: request, start: start, completionsLeft: taken, hasFailed: taken < 2))
         request.owner.begins()
         return true
     }
@@ -95,5 +101,5 @@ final class WriteRing {
         return endedCount > 0
     }
 
-    func wait() { _ = nt_ring_wait(ring) }
+    func wait() { if !collect() { nt_ring_wait(ring) } }
 }

@@ -13,7 +13,7 @@ import Vocabulary
 ///
 /// A turn: wait for events; per connection that is readable one read burst, its requests handled in place,
 /// its answers sent at once; then what was posted to others, timers, and connections that have more to send.
-/// Unsafe pointers stay in this file, its `+` files, `BufferPool`, `FrameBuffer` and `SocketSender`.
+/// Unsafe pointers stay in this file, its `+` files, `BufferPool`, `FrameBuffer`, `SocketSender` and `SubmissionBatch`.
 final class LoopThread<Logic: LoopLogic> {
     let id: LoopID
     let context: LoopContext
@@ -22,7 +22,7 @@ final class LoopThread<Logic: LoopLogic> {
     let settings: ReactorSettings
     let epoll: Int32
     let shared: UnsafeMutableRawBufferPointer  // Where bursts are read to while no large frame is pending.
-    private let sender: SocketSender
+    let sender: SocketSender
     private let dialer: Dialer
     var pool = BufferPool()
     var connections = ConnectionTable()
@@ -102,7 +102,10 @@ final class LoopThread<Logic: LoopLogic> {
         while !isFinished {
             let count = wait(for: &events, timeout: timeout)
             now = SystemClock.now()
-            for index in 0..<max(0, Int(count)) { handle(events[index]) }
+            for index in 0..<max(0, Int(count)) {
+                if index > 0 { sender.submitIfDue(at: now.instant) }
+                handle(events[index])
+            }
             if coalescedReads.nextDue <= now.instant { for connection in coalescedReads.expire(at: now.instant) { readAndSettle(connection) } }
             readBuffered()
             sendToQueued()
@@ -113,16 +116,6 @@ final class LoopThread<Logic: LoopLogic> {
         finish()
     }
 
-    /// Between a journal write and its fdatasync, io_uring interrupts the wait and posts a completion. Neither is worth a turn.
-    private func wait(for events: inout [nt_event], timeout: Int32) -> Int32 {
-        var left = timeout
-        while true {
-            let count = nt_epoll_wait(epoll, &events, Int32(events.count), left)
-            guard left > 0, count < 0 || count == 1 && events[0].data & Self.writesWord != 0 && writes?.collect() == false else { return count }
-            left = Int32(max(0, Int64(timeout) - SystemClock.instant().milliseconds(since: now.instant)))
-        }
-    }
-
     private func handle(_ event: nt_event) {
         if event.data & Self.mailboxWord != 0 { return readMailbox() }
         if event.data & Self.writesWord != 0 { return writesEnded() }
@@ -131,6 +124,7 @@ final class LoopThread<Logic: LoopLogic> {
         guard let connection = connections[word: event.data] else { return }  // Closed earlier in this turn.
         if let handshake = connection.handshake { return continueHandshake(connection, handshake) }
         if event.events & (NT_ERROR | NT_HANGUP | NT_PEER_CLOSED) != 0 {
+            sender.submit(connection)
             // A throttled acks=0 producer may close as soon as it has written its last request.
             guard event.events & (NT_ERROR | NT_HANGUP) == 0, !connection.charge.isWaiting, connection.hasWorkLeft else {
                 return drop(connection)
@@ -217,6 +211,7 @@ final class LoopThread<Logic: LoopLogic> {
     }
 
     private func sendToQueued() {
+        if let batch = sender.batch, batch.hasStalled { for connection in batch.takeStalled() { sendAndResume(connection) } }
         if sendQueue.isEmpty { return }
         let queued = sendQueue
         sendQueue.removeAll(keepingCapacity: true)
@@ -398,6 +393,7 @@ final class LoopThread<Logic: LoopLogic> {
     }
 
     private func detach(_ connection: SocketConnection) {
+        sender.submit(connection)
         connection.broker.hostIndex = -1
         connections.remove(connection)
         watched.remove(socket: connection.descriptor)
@@ -462,6 +458,7 @@ final class LoopThread<Logic: LoopLogic> {
     /// While the loop finishes: closes the connection once it has had its answers.
     func finishConnection(_ connection: SocketConnection) {
         guard finishBy != nil else { return }
+        sender.submit(connection)
         if connection.broker.output.isEmpty, !connection.broker.hasRepliesOutstanding, !connection.hasUnsentRecords {
             drop(connection)
         } else {

@@ -104,8 +104,8 @@ final class SocketConnection {
             || tls?.hasBufferedInput == true || recv(descriptor, &byte, 1, Int32(MSG_PEEK | MSG_DONTWAIT)) > 0
     }
 
-    /// Output that has left `broker.output` is encrypted, and waits for the socket.
-    var hasUnsentRecords: Bool { tls?.hasUnsentOutput ?? false }
+    /// Output that has left `broker.output` waits for the socket.
+    var hasUnsentRecords: Bool { tls?.hasUnsentOutput ?? (sending.unsent != nil) }
 
     var bufferedBytes: Int { input.capacity + broker.output.byteCount + (tls?.bufferedBytes ?? 0) }
 }

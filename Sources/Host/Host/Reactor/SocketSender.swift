@@ -14,6 +14,9 @@ final class SocketSender {
         /// The socket took less than was offered.
         fileprivate(set) var isBlocked: Bool = false
         fileprivate var pages: Pages = .none
+        /// Its last send is in the `SubmissionBatch`, and then what the socket did not take of it.
+        var isBatched: Bool = false
+        var unsent: [UInt8]?
 
         mutating func becameWritable() { isBlocked = false }
 
@@ -44,6 +47,7 @@ final class SocketSender {
     private static let sendfileFrom: Int = 16 << 10
     private static let sendfileChunk: Int = 1 << 20
 
+    var batch: SubmissionBatch?
     private let context: LoopContext
     private let mailbox: Mailbox<HostMessage>
     private let scratch: UnsafeMutableRawBufferPointer = .allocate(byteCount: 256 << 10, alignment: 4096)
@@ -62,6 +66,10 @@ final class SocketSender {
     func send(_ connection: SocketConnection, now: Instant) -> Outcome {
         self.now = now
         if connection.sending.isBlocked { return .waits }
+        if connection.sending.isBatched, !connection.broker.output.isEmpty || !Self.staysOpen(connection) {
+            batch?.submit()
+        }
+        if connection.sending.unsent != nil, let outcome = sendUnsent(connection) { return outcome }
         if let tls = connection.tls, tls.hasUnsentOutput {
             if written(connection, tls.flush()) == .gone { return .failed }
             if connection.sending.isBlocked { return .waits }
@@ -70,7 +78,7 @@ final class SocketSender {
         let output = connection.broker.output
         var budget = 2 * SocketConnection.turnBytesMax
         while let (first, isLast) = output.first() {
-            guard budget > 0 else { return .yields }
+            guard budget > 0, !connection.sending.isBatched else { return .yields }
             let progress: Progress
             if let tls = connection.tls {
                 progress = sendEncrypted(connection, tls)
@@ -90,6 +98,40 @@ final class SocketSender {
             }
         }
         return output.isEmpty ? .drained : .waits
+    }
+
+    /// Call before the connection's socket is closed, or its unsent output is looked at.
+    func submit(_ connection: SocketConnection) { if connection.sending.isBatched { batch?.submit() } }
+
+    func submitIfDue(at now: Instant) { if let batch, batch.due <= now { batch.submit() } }
+
+    private static func staysOpen(_ connection: SocketConnection) -> Bool {
+        !connection.broker.isClosing && connection.broker.targetLoop == nil && !connection.hasPeerClosed
+    }
+
+    /// Nil once all is sent.
+    private func sendUnsent(_ connection: SocketConnection) -> Outcome? {
+        guard let bytes = connection.sending.unsent else { return nil }
+        let sent: Int = Glibc.send(
+            connection.descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL | MSG_DONTWAIT))
+        if sent < 0 { return blockedOrGone(connection) == .gone ? .failed : .waits }
+        connection.sending.isBlocked = sent < bytes.count
+        connection.sending.unsent = sent < bytes.count ? Array(bytes[sent...]) : nil
+        return sent < bytes.count ? .waits : nil
+    }
+
+    /// Sends the first of `pieces`.
+    private func sendPieces(_ count: Int, total: Int, isFollowed: Bool, to connection: SocketConnection)
+        -> Progress
+    {
+        if let batch, total <= SubmissionBatch.operationBytesMax, !isFollowed, Self.staysOpen(connection) {
+            batch.add(pieces.baseAddress!, count: count, of: connection, now: now)
+            return consumed(connection, total, of: total)
+        }
+        // Small responses must not wait for large ones.
+        batch?.submit()
+        let sent = nt_send(connection.descriptor, pieces.baseAddress, Int32(count), isFollowed ? 1 : 0)
+        return sent < 0 ? blockedOrGone(connection) : consumed(connection, sent, of: total)
     }
 
     private static func suitsSendfile(_ region: FileRegion) -> Bool {
@@ -137,9 +179,7 @@ final class SocketSender {
             return !isFollowed
         }
         if let failure { return failure }
-        let sent = nt_send(connection.descriptor, pieces.baseAddress, Int32(count), isFollowed ? 1 : 0)
-        if sent < 0 { return blockedOrGone(connection) }
-        return consumed(connection, sent, of: total)
+        return sendPieces(count, total: total, isFollowed: isFollowed, to: connection)
     }
 
     /// Fills `room` from the start of the region, from the page cache if it lies there.
@@ -253,10 +293,9 @@ final class SocketSender {
     }
 
     private func send(_ bytes: UnsafeRawBufferPointer, to connection: SocketConnection) -> Progress {
-        var piece = iovec(
+        pieces[0] = iovec(
             iov_base: UnsafeMutableRawPointer(mutating: bytes.baseAddress), iov_len: bytes.count)
-        let sent = nt_send(connection.descriptor, &piece, 1, 0)
-        return sent < 0 ? blockedOrGone(connection) : consumed(connection, sent, of: bytes.count)
+        return sendPieces(1, total: bytes.count, isFollowed: false, to: connection)
     }
 
     /// The socket took `sent` bytes; when that is not all, it takes no more for now.
