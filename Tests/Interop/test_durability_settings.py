@@ -1,9 +1,11 @@
 """Mistakes with `write.caching` and `log.journal.dirs`."""
 
+import time
+
 import pytest
 
 from broker import Broker, eventually, needletail
-from cluster import logged
+from cluster import SHORT_WAITS, logged
 
 
 def test_writes_continue_while_only_the_followers_have_write_caching(new_cluster):
@@ -15,16 +17,19 @@ def test_writes_continue_while_only_the_followers_have_write_caching(new_cluster
     cluster.wait_in_sync()
     for _ in range(5):
         cluster.write("t", {0: [b"value"]})
-    assert all(logged(server, "has no effect until all brokers have it") for server in followers)
+    assert all(logged(server, "fsyncs despite write.caching") for server in followers)
     needletail("config", "set", "--broker", "1", "write.caching=true", "--bootstrap", leader.bootstrap)
-    eventually(lambda: all(logged(server, "All brokers have write.caching") for server in followers), 60)
+    eventually(lambda: all(logged(server, "All running brokers have write.caching") for server in followers), 60)
 
 
 @pytest.mark.parametrize("journal, status, message", [
     ("data/journal", 0, ""), ("data/journal-1", 1, "would be taken for a partition"),
-    ("broker.properties", 1, "it is not a directory"),
+    ("broker.properties", 1, "it is not a directory"), ("data/link-1", 1, "would be taken for a partition"),
 ])
 def test_the_place_of_a_journal_is_checked(tmp_path, journal, status, message):
+    for name in ("data", "device"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "data/link-1").symlink_to(tmp_path / "device")
     file = Broker(tmp_path, {"log.journal.dirs": tmp_path / journal}, [tmp_path / "data"]).write_properties()
     for command in [("config", "check"), ("start",)][:1 + status]:
         done = needletail(*command, str(file))
@@ -47,3 +52,18 @@ def test_a_lost_journal_is_an_error(new_cluster):
     journal.unlink()
     server.start(40)
     assert "ERROR" in logged(server, "may lack acknowledged records. They are lost unless")[0]
+
+
+def test_a_caching_replica_that_returns_late_gets_time_to_report(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | {"leader.election.wait.ms": 8000}).start()
+    cluster.create("t", [[1, 2]], {"write.caching": "true"})
+    cluster.wait_in_sync()
+    cluster.write("t", {0: [b"value"]})
+    first, second, _ = cluster.servers
+    cluster.crash(first, second)
+    min(first.partition_directory("t").glob("*.log")).write_bytes(b"")  # As after a power loss.
+    first.start(60)
+    time.sleep(12)  # Longer than the election's wait.
+    second.start(60)
+    cluster.wait_in_sync(90)
+    assert cluster.values("t")[0] == [b"value"]

@@ -12,7 +12,7 @@ struct ElectionEvidence: Sendable {
         /// The replica has been reporting for `leader.election.wait.ms`.
         let hasWaited: Bool
         fileprivate let brokerEpoch: Int64
-        fileprivate let since: Instant
+        fileprivate let since: Instant?
     }
 
     private var topics: [TopicID: [Int32: [BrokerID: Entry]]] = [:]
@@ -23,7 +23,7 @@ struct ElectionEvidence: Sendable {
         if let old = topics[key.topic]?[key.partition]?[broker.id], old.brokerEpoch == broker.epoch,
             old.log.leaderEpoch == log.leaderEpoch
         {
-            since = old.since
+            since = old.since ?? now
         }
         topics[key.topic, default: [:]][key.partition, default: [:]][broker.id] = Entry(
             broker: broker.id, log: log, hasWaited: now >= since.adding(milliseconds: waitMs),
@@ -38,6 +38,13 @@ struct ElectionEvidence: Sendable {
         case .partitionChanged(let key, let change) where change.leaderEpoch != nil:
             topics[key.topic]?[key.partition] = nil
             if topics[key.topic]?.isEmpty == true { topics[key.topic] = nil }
+        // The last candidate has restarted, and needs time to report. It may still have the most complete log.
+        case .partitionChanged(let key, let change) where change.eligibleLeaders == []:
+            let restarted = topics[key.topic]?[key.partition]?.mapValues {
+                Entry(
+                    broker: $0.broker, log: $0.log, hasWaited: false, brokerEpoch: $0.brokerEpoch, since: nil)
+            }
+            topics[key.topic]?[key.partition] = restarted
         default: break
         }
     }

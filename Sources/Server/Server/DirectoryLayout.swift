@@ -6,17 +6,26 @@ import Host
 struct DirectoryLayout {
     private let logs: [String]
     private let journals: [String]
+    /// With only their parents resolved, because a symbolic link is renamed like a directory.
+    private let links: [String]
 
     init(_ settings: BrokerSettings) {
         let resolved: BrokerSettings = (try? settings.resolvingMetadataDirectory()) ?? settings
+        links = (resolved.logDirs + resolved.journalDirs).flatMap { path in
+            path.indices.filter { path[$0] == "/" && $0 != path.startIndex }.map {
+                MountTable.resolved(String(path[..<$0])) + path[$0...]
+            }
+        }
         (logs, journals) = (
             resolved.logDirs.map(MountTable.resolved), resolved.journalDirs.map(MountTable.resolved)
         )
     }
 
     var errors: [SettingsProblem] {
-        Set(logs + journals).sorted().compactMap { path in
-            if !logs.contains(path), access(path, F_OK) == 0, access(path + "/", F_OK) != 0 {
+        Set(logs + journals + links).sorted().compactMap { path in
+            if journals.contains(path), !logs.contains(path), access(path, F_OK) == 0,
+                access(path + "/", F_OK) != 0
+            {
                 return SettingsProblem(
                     place: "log.journal.dirs", message: "cannot use \(path): it is not a directory")
             }

@@ -85,7 +85,7 @@ package final class LostReplicas: LoopService {
         case .log(let log, _):
             if job.isRolledBack { return restarting }
             // With write caching, a power loss shortens all replicas. The controller knows of the unclean shutdown.
-            if job.config.writeCaching { return nil }
+            if job.config.writeCaching, !isSuspect { return nil }
             return log.endOffset < job.highWatermark ?? 0 || isSuspect ? restarting : nil
         // The log is opened again when the shortage ends.
         case .failed(.disk(let error)) where error.isResourceShortage: return isSuspect ? restarting : nil

@@ -4,7 +4,7 @@ import Metadata
 import Partitions
 import Vocabulary
 
-/// Suspends this broker's default of `write.caching=true` while another broker lacks it. That broker, as a leader,
+/// Suspends this broker's default of `write.caching=true` while a running broker lacks it. That broker, as a leader,
 /// would wait for fsyncs that this one never makes. Only the other broker knows its file, so it is asked.
 package final class CachingAgreement {
     private static let intervalMs: Int64 = 500
@@ -22,7 +22,7 @@ package final class CachingAgreement {
     package func tick() {
         guard loop.configs.wantsWriteCaching, loop.now >= nextRound else { return }
         nextRound = loop.now.adding(milliseconds: Self.intervalMs)
-        fsyncing = fsyncing.filter { loop.image.brokers[$0] != nil }
+        fsyncing = fsyncing.filter { loop.image.brokers[$0]?.isFenced == false }
         apply()
         for broker in loop.image.brokersByID
         where broker.id != loop.nodeID && !broker.isFenced && !broker.endpoints.isEmpty {
@@ -46,10 +46,10 @@ package final class CachingAgreement {
         loop.reconfigure()
         reconciler.noteDefaultsChanged()
         guard let other = fsyncing.min() else {
-            return loop.log(.info, "All brokers have write.caching now, so it takes effect.")
+            return loop.log(.info, "All running brokers have write.caching, so this one stops fsyncing.")
         }
         loop.log(
-            .warning, "The broker's write.caching has no effect until all brokers have it.",
+            .warning, "This broker fsyncs despite write.caching, because another one lacks it.",
             [("broker.without", "\(other)")])
     }
 }
