@@ -317,7 +317,7 @@ extension Recovery {
                 expectedLast = nil
                 // Compaction leaves the active segment alone, so one of its batches ends at the recovery point.
                 if header.nextOffset > point.value, end.value + Int64(header.lastOffsetDelta) + 1 == point.value, segment === log.active,
-                    start.clean || header.baseOffset != point.value
+                    check != nil, !start.acceptsMissingSegments, start.clean || header.baseOffset != point.value
                 {
                     throw LogError.corrupted(
                         path: segment.path, offset: end, position: position,
