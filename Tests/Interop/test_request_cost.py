@@ -15,6 +15,13 @@ LIMITS = {
     "keyed": {"allocations": 22, "system calls": 25},
     "wide": {"allocations": 45, "system calls": 34},
 }
+# From Linux 6.15 on, the loops wait in io_uring, and one call does more.
+RING_CALLS = {"single": 22, "keyed": 15, "wide": 28}
+
+
+def is_within_limits(load, figures):
+    limits = LIMITS[load] | ({"system calls": RING_CALLS[load]} if figures["polls"] < 2 else {})
+    return all(0 < figures[name] <= limit for name, limit in limits.items())
 
 
 def count(loads, saved):
@@ -31,7 +38,7 @@ def test_requests_stay_within_their_limits(tmp_path):
         counts = count(loads, tmp_path / f"{attempt}.json")
         if any(not figures["io_uring calls"] and figures["file calls"] > 1 for figures in counts.values()):
             pytest.skip("without io_uring, the journal's writes take another path")
-        loads = [load for load in loads if not all(0 < counts[load][name] <= n for name, n in LIMITS[load].items())]
+        loads = [load for load in loads if not is_within_limits(load, counts[load])]
         if not loads:
             break
     assert not loads, {load: counts[load] for load in loads}

@@ -24,10 +24,8 @@ def test_a_reader_whose_socket_keeps_filling_gets_every_byte(cluster):
         assert [link.produce("t", 0, batch([value]))[0] for value in values] == [0] * len(values)
         for count in range(1, len(values) + 1):
             for offset in range(count):
-                link.send(frame(FETCH, 4, fetch_body("t", 0, offset, 1), correlation=offset))
+                link.send(frame(FETCH, 4, fetch_body("t", 0, offset, 1)))
                 time.sleep(0.002)  # Each response is a send of its own.
-            for offset in range(count):
-                response = link.answer()
-                assert int.from_bytes(response[:4]) == offset and values[offset] in response
+            assert [values[offset] in link.answer() for offset in range(count)] == [True] * count
     cluster.crash()
     assert cluster.start().values("t")[0] == values

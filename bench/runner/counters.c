@@ -43,6 +43,8 @@ static int stretch(int ms) { return !slots[SLOW_SINCE] || ms <= 0 ? ms : ms < 10
 long syscall(long number, ARGS) {
     REAL(syscall);
     ADD(number == SYS_io_uring_enter ? IO_URING_CALLS : OTHER_CALLS, 1);
+    // Valgrind 3.19 runs no other thread while one waits in io_uring, so the broker must wait in epoll.
+    if (number == SYS_io_uring_register && UNDER_VALGRIND) return -1;
     if (number == SYS_io_uring_enter && e) {
         long *timeout = ((long **)e)[2], ms = nanoseconds(timeout) / 1000000;
         shift(timeout, (stretch(ms) - ms) * 1000000);

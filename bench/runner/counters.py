@@ -39,6 +39,7 @@ class Counters:
         start, library = min(text) & -mmap.PAGESIZE, cluster.directory / "counters.so"
         output("cc", "-O1", "-w", "-fno-builtin", "-fno-strict-aliasing", "-shared", "-fPIC", "-o", library,
                "-DSLOTS=" + ",".join(SLOTS).upper().replace(" ", "_"), f"-DSLOWDOWN={slowdown}",
+               f"-DUNDER_VALGRIND={int(level == 'instructions')}",
                "-DFUNCTIONS=" + ",".join(f"{{0x{at}, {SLOTS.index(name)}}}" for at, name in functions.items()),
                f"-DTEXT_START={start}", f"-DTEXT_BYTES={max(text) - start}", Path(__file__).with_suffix(".c"), "-ldl")
         for server in cluster.servers:

@@ -37,7 +37,7 @@ struct nt_ring {
     struct io_uring_cqe *results;
     int can_poll, polls;
     enum { UNARMED, ARMED, FIRED } epoll_state;
-    int found_count, sent[NT_RING_SENDS];
+    int found_count, has_short_send, sent[NT_RING_SENDS];
     // The completions of writes that `nt_ring_next` has not taken.
     struct { uint64_t token; int outcome; } ended[COMPLETIONS];
     unsigned ended_head, ended_tail;
@@ -118,6 +118,7 @@ static void complete(nt_ring *ring, uint64_t token, int outcome) {
         ring->found_count = outcome;
     } else if (token & SEND_TAG) {
         ring->sent[token % NT_RING_SENDS] = outcome < 0 ? 0 : outcome;
+        ring->has_short_send = 1;
     } else {
         ring->ended[ring->ended_tail % COMPLETIONS].token = token;
         ring->ended[ring->ended_tail++ % COMPLETIONS].outcome = outcome;
@@ -198,9 +199,11 @@ int nt_ring_poll(nt_ring *ring, int epoll, nt_event *events, int timeout_ms) {
     if (ring->epoll_state == FIRED) {
         nt_ring_submit(ring);
     } else {
+        unsigned waits = timeout_ms > 0 && ring->ended_head == ring->ended_tail && !ring->has_short_send;
         // Without the last flag, an idle broker would count as waiting for its disk.
-        enter(ring, timeout_ms > 0 && ring->ended_head == ring->ended_tail, IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG | ENTER_NO_IOWAIT, &limit);
+        enter(ring, waits, IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG | ENTER_NO_IOWAIT, &limit);
     }
+    ring->has_short_send = 0;
     if (ring->epoll_state != FIRED) return 0;
     ring->epoll_state = UNARMED;
     if (ring->found_count < 0) return nt_epoll_wait(epoll, events, EVENTS, timeout_ms > 0);

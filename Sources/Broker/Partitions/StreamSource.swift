@@ -88,9 +88,11 @@ package struct StreamSource {
     package mutating func acknowledge(_ report: FollowerReport, at now: Instant) -> UInt64? {
         guard report.durable <= report.end, report.end <= next else { return nil }
         return partition.withState { [follower, terms] state in
-            guard state.streams(to: follower, in: terms.epoch) else { return nil }
+            guard state.isLed, state.leaderEpoch == terms.epoch,
+                let isNewest = state.leader?.isNewest(report, of: follower)
+            else { return nil }
             // The partition may have returned to Fetch, whose newer report came first on its own connection.
-            if state.leader?.hasNewerReport(than: report, of: follower) == true { return 0 }
+            guard isNewest else { return 0 }
             return state.step(.reported(by: follower, report, at: now))
         }
     }
@@ -99,5 +101,12 @@ package struct StreamSource {
 extension ReplicaState {
     fileprivate func streams(to follower: BrokerID, in epoch: LeaderEpoch) -> Bool {
         isLed && leaderEpoch == epoch && leader?.isInSync(follower) == true
+    }
+}
+
+extension LeaderReplica {
+    /// Nil for a follower outside the ISR. One call, because each access to the leader's state copies it.
+    fileprivate func isNewest(_ report: FollowerReport, of follower: BrokerID) -> Bool? {
+        isInSync(follower) ? !hasNewerReport(than: report, of: follower) : nil
     }
 }

@@ -138,7 +138,8 @@ def request_cost(run: Run, loads: Sequence[str] = tuple(LOADS), loops: Sequence[
     Records have 1 KiB. `single` sends one at a time to a waiting consumer. `keyed` sends four requests at a time, from
     50 producers to 100 partitions. `wide` has one record for each of 16 partitions in a request. `batches` sends five
     of 16 KiB at a time, and `consume` fetches 1 MiB from the page cache. The brokers' clocks run slower, which leaves
-    periodic work out. `--count instructions` runs the brokers under Valgrind, and counts those in user space.
+    periodic work out. `--count instructions` runs the brokers under Valgrind, where they wait in epoll, and counts
+    those in user space.
     """
     require("cc", "nm", *(["valgrind"] if count == "instructions" else []))
     first: dict[tuple[str, str], float] = {}

@@ -88,6 +88,9 @@ final class Dialer {
             return nil
         }
         let code = entry.tls == nil ? nt_dial_result(descriptor) : 0
+        // The event was that of the previous address's socket.
+        var pending = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
+        if code == ENOTCONN, poll(&pending, 1, 0) == 0 { return nil }
         if code != 0 {
             close(descriptor)
             dials[number]!.reason = "\(address): \(String(cString: strerror(code)))"

@@ -102,10 +102,7 @@ final class LoopThread<Logic: LoopLogic> {
         while !isFinished {
             let count = wait(for: &events, timeout: timeout)
             now = SystemClock.now()
-            for index in 0..<max(0, Int(count)) {
-                if index > 0 { sender.submitIfDue(at: now.instant) }
-                handle(events[index])
-            }
+            for index in 0..<max(0, Int(count)) { handle(events[index]) }
             if coalescedReads.nextDue <= now.instant { for connection in coalescedReads.expire(at: now.instant) { readAndSettle(connection) } }
             readBuffered()
             sendToQueued()
@@ -140,6 +137,7 @@ final class LoopThread<Logic: LoopLogic> {
     }
 
     func readAndSettle(_ connection: SocketConnection) {
+        sender.submitIfDue(at: now.instant)
         read(connection)
         settleConnections()
         if connection.unauthenticatedBytes > 0 { enforceAuthenticationBudget() }

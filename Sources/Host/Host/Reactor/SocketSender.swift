@@ -81,12 +81,14 @@ final class SocketSender {
             guard budget > 0, !connection.sending.isBatched else { return .yields }
             let progress: Progress
             if let tls = connection.tls {
+                batch?.submit()
                 progress = sendEncrypted(connection, tls)
             } else if isLast, case .bytes(let bytes) = first {
                 progress = send(
                     UnsafeRawBufferPointer(rebasing: bytes.prefix(SocketConnection.turnBytesMax)),
                     to: connection)
             } else if case .region(let region) = first, Self.suitsSendfile(region) {
+                batch?.submit()
                 progress = sendFile(connection, region)
             } else {
                 progress = sendGathered(connection)
