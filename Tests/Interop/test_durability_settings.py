@@ -1,11 +1,13 @@
 """Mistakes with `write.caching` and `log.journal.dirs`."""
 
 import time
+from contextlib import closing
 
 import pytest
 
 from broker import Broker, eventually, needletail
 from cluster import SHORT_WAITS, logged
+from split_cluster import SplitCluster
 
 
 def test_writes_continue_while_only_the_followers_have_write_caching(new_cluster):
@@ -55,7 +57,7 @@ def test_a_lost_journal_is_an_error(new_cluster):
 
 
 def test_a_caching_replica_that_returns_late_gets_time_to_report(new_cluster):
-    cluster = new_cluster(3, SHORT_WAITS | {"leader.election.wait.ms": 8000}).start()
+    cluster = new_cluster(3, SHORT_WAITS | {"leader.election.wait.ms": 2000}).start()
     cluster.create("t", [[1, 2]], {"write.caching": "true"})
     cluster.wait_in_sync()
     cluster.write("t", {0: [b"value"]})
@@ -63,7 +65,28 @@ def test_a_caching_replica_that_returns_late_gets_time_to_report(new_cluster):
     cluster.crash(first, second)
     min(first.partition_directory("t").glob("*.log")).write_bytes(b"")  # As after a power loss.
     first.start(60)
-    time.sleep(12)  # Longer than the election's wait.
+    time.sleep(5)  # Longer than the election's wait.
     second.start(60)
     cluster.wait_in_sync(90)
     assert cluster.values("t")[0] == [b"value"]
+
+
+@pytest.mark.parametrize("broker_default, config", [
+    ("false", {"write.caching": "true", "min.insync.replicas": "1"}), ("true", {"min.insync.replicas": "2"}),
+], ids=["no-eligible-replica", "unknown-to-the-controller"])
+def test_a_caching_leader_that_lost_power_is_not_elected_alone(tmp_path, broker_default, config):
+    with closing(SplitCluster(tmp_path, 1, 2, SHORT_WAITS | {"leader.election.wait.ms": 8000})) as cluster:
+        first, second = cluster.brokers
+        first.properties["write.caching"] = second.properties["write.caching"] = broker_default
+        cluster.start().create("t", [[2, 3]], config)
+        cluster.wait_in_sync()
+        cluster.write("t", {0: [b"value"]})
+        second.kill()
+        eventually(lambda: cluster.topics()["t"][0].isrs == [2], 60)
+        first.kill()
+        min(first.partition_directory("t").glob("*.log")).write_bytes(b"")
+        first.start(60)
+        time.sleep(11)  # Longer than the election's wait.
+        second.start(60)
+        cluster.wait_in_sync(90)
+        assert cluster.values("t")[0] == [b"value"]

@@ -105,8 +105,8 @@ struct EvidenceElection {
         if hasAllReports, lostCount <= 1, !isLossKnown || rules.cachesWrites {
             return winner(best, isUnclean: rules.cachesWrites)
         }
-        // No replica can have more than the last leader had (KIP-966).
-        let isLastLeaderBack = !isCandidateAbsent && electable.contains { $0.broker == state.lastKnownLeader }
+        // No replica can have more than the last leader had (KIP-966). It may have lost cached writes since.
+        let isLastLeaderBack = !isCandidateAbsent && (!rules.cachesWrites || hasAllReports || reports.count > 1) && electable.contains { $0.broker == state.lastKnownLeader }
         guard rules.allowsUnclean || isLastLeaderBack else { return nil }
         return hasAllReports || best.hasWaited || rules.allowsEmptied ? winner(best, isUnclean: true) : nil
     }

@@ -85,7 +85,10 @@ package final class LostReplicas: LoopService {
         case .log(let log, _):
             if job.isRolledBack { return restarting }
             // With write caching, a power loss shortens all replicas. The controller knows of the unclean shutdown.
-            if job.config.writeCaching, !isSuspect { return nil }
+            // It may not know that this broker caches by default.
+            if job.config.writeCaching, !isSuspect {
+                return loop.configs.wantsWriteCaching && loop.directories[index].directory?.wasClean == false ? restarting : nil
+            }
             return log.endOffset < job.highWatermark ?? 0 || isSuspect ? restarting : nil
         // The log is opened again when the shortage ends.
         case .failed(.disk(let error)) where error.isResourceShortage: return isSuspect ? restarting : nil
