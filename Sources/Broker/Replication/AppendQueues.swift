@@ -119,8 +119,13 @@ final class AppendQueues {
         // A log that has moved to another directory has no write in progress, so the outcome is on its way.
         let refusal =
             partition.isLed || partition.isClosedForMove ? nil : partition.refusalToWrite(inSyncMin: 0)
-        for entry in queue.writing + queue.waiting
-        where refusal != nil || entry.deadline.map({ $0 <= loop.now }) == true {
+        var hasGivenUp: Bool = false
+        for (index, entry) in (queue.writing + queue.waiting).enumerated() where !entry.isDone {
+            guard refusal != nil || entry.deadline.map({ $0 <= loop.now }) == true else {
+                if hasGivenUp, index >= queue.writing.count { entry.append.predecessorFailed?() }
+                continue
+            }
+            hasGivenUp = true
             let failure =
                 refusal
                 ?? Partition.Failure(

@@ -45,6 +45,8 @@ package struct QueuedAppend {
     /// Unless the result has a failure, each batch holds its own outcome. After a timeout or a change of leader,
     /// the batches may still reach the log.
     let completion: (Partition.Appended) -> Void
+    /// Called while it waits, if an earlier append was given up.
+    package var predecessorFailed: (() -> Void)?
 
     package init(
         in epoch: LeaderEpoch? = nil, timeoutMs: Int32?, byteCount: Int = 0, isAlone: Bool = false,

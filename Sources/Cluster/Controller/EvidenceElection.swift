@@ -106,7 +106,9 @@ struct EvidenceElection {
             return winner(best, isUnclean: rules.cachesWrites)
         }
         // No replica can have more than the last leader had (KIP-966). It may have lost cached writes since.
-        let isLastLeaderBack = !isCandidateAbsent && (!rules.cachesWrites || hasAllReports || reports.count > 1) && electable.contains { $0.broker == state.lastKnownLeader }
+        let isLastLeaderBack =
+            !isCandidateAbsent && (!rules.cachesWrites || hasAllReports || reports.count > 1)
+            && electable.contains { $0.broker == state.lastKnownLeader }
         guard rules.allowsUnclean || isLastLeaderBack else { return nil }
         return hasAllReports || best.hasWaited || rules.allowsEmptied ? winner(best, isUnclean: true) : nil
     }

@@ -13,8 +13,6 @@ struct ProducerState {
         let records: [KeyedRecord]
         let bytes: [UInt8]
         var isUnderWay = false
-        /// How many batches were numbered after it.
-        var successorCount = 0
     }
     /// Of the broker's giving.
     var id: Int64?
@@ -81,7 +79,6 @@ extension KafkaClient {
         producer.next[target.place] = sequence + Int32(records.count)
         let batch = ProducerState.Batch(name: target.name, place: target.place, sequence: sequence, records: records, bytes: bytes)
         if let last = producer.unacknowledged.last { workload.ledger(of: target.place).requireOrder(last.records[0], records[0]) }
-        for index in producer.unacknowledged.indices { producer.unacknowledged[index].successorCount += 1 }
         producer.unacknowledged.append(batch)
         send(batch, to: target)
     }
@@ -125,8 +122,6 @@ extension KafkaClient {
 
     private func answered(_ batch: ProducerState.Batch, _ answer: ProduceResponse.PartitionProduceResponse) {
         let code = ErrorCode(rawValue: answer.errorCode) ?? .unknownServerError
-        // As in Kafka, a broker recognizes only a producer's last five batches. The ledger still checks this one's place.
-        if code == .outOfOrderSequenceNumber, batch.successorCount >= 5 { return producer.answered(batch.sequence, .none) }
         producer.answered(batch.sequence, code)
         switch code {
         case .none: acknowledged(batch.records, at: answer.baseOffset, batch.place)

@@ -86,22 +86,26 @@ final class ProduceAppender {
     }
 
     private func enqueue(_ batches: [WaitingBatch], to partition: Partition) {
-        let append = QueuedAppend(
+        var append = QueuedAppend(
             timeoutMs: Self.timeoutMs(of: batches[0].pending),
             byteCount: batches.reduce(0) { $0 + $1.item.bytes.count }
         ) { [unowned self] in
-            if responder.hasRejectedBatches {
-                // Asking twice about one batch would clear its mark.
-                for batch in batches where !batch.item.isBehindRefused {
-                    batch.owned.item.isBehindRefused = responder.followsRejectedBatch(
-                        batch.pending, batch.result)
-                }
-            }
+            markIfBehindRejected(batches)
             return batches.map(\.owned)
         } completion: { [unowned self] in
             complete(batches, $0, on: partition)
         }
+        // At once, because the retry of the earlier batch ends its rejection, and is queued after these.
+        append.predecessorFailed = { [unowned self] in markIfBehindRejected(batches) }
         writer.append(append, to: partition)
+    }
+
+    private func markIfBehindRejected(_ batches: [WaitingBatch]) {
+        guard responder.hasRejectedBatches else { return }
+        // Asking twice about one batch would clear its mark.
+        for batch in batches where !batch.item.isBehindRefused {
+            batch.owned.item.isBehindRefused = responder.followsRejectedBatch(batch.pending, batch.result)
+        }
     }
 
     private static func timeoutMs(of pending: PendingProduce) -> Int32 {

@@ -87,7 +87,8 @@ package final class LostReplicas: LoopService {
             // With write caching, a power loss shortens all replicas. The controller knows of the unclean shutdown.
             // It may not know that this broker caches by default.
             if job.config.writeCaching, !isSuspect {
-                return loop.configs.wantsWriteCaching && loop.directories[index].directory?.wasClean == false ? restarting : nil
+                return loop.configs.wantsWriteCaching && loop.directories[index].directory?.wasClean == false
+                    ? restarting : nil
             }
             return log.endOffset < job.highWatermark ?? 0 || isSuspect ? restarting : nil
         // The log is opened again when the shortage ends.

@@ -40,6 +40,27 @@ struct FrozenDiskTests {
         #expect(try harness.replica(of: "t").logEnd == 0, "a write that was given up is not made later")
     }
 
+    @Test(arguments: [false, true])
+    func `a producer's second batch does not overtake its first, which timed out`(retries: Bool) throws {
+        let harness = try BrokerHarness.withTopicOnSecondDisk()
+        let topic = try #require(harness.broker.topology.current().topic(named: "t"))
+        func send(_ sequence: Int32, records: Int, timeoutMs: Int32) {
+            var request = makeProduce(
+                topic,
+                makeBatch(Array(repeating: "v", count: records), producerID: 5, epoch: 0, sequence: sequence))
+            request.timeoutMs = timeoutMs
+            harness.send(request)
+        }
+        harness.frozenDisk = harness.disks[1]
+        send(0, records: 1, timeoutMs: 1000)
+        send(1, records: 2, timeoutMs: 30_000)
+        if !retries { send(3, records: 1, timeoutMs: 1000) }
+        for _ in 0..<12 { harness.advance(milliseconds: 100) }
+        if retries { send(0, records: 1, timeoutMs: 30_000) }
+        harness.thaw()
+        #expect(try harness.replica(of: "t").logEnd == (retries ? 1 : 0))
+    }
+
     @Test func `a leader that is replaced during a hung write sends its producers away`() throws {
         let harness = try BrokerHarness.withTopicOnSecondDisk()
         let partition = try harness.replica(of: "t")
