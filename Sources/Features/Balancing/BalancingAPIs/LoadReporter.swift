@@ -15,6 +15,7 @@ final class LoadReporter: LoopService {
     private let loop: ControlEnvironment
     private let inventory: LogDirectoryInventory
     private var writes: WriteRates
+    private var sampledVisits: UInt64 = 0
 
     init(loop: ControlEnvironment, inventory: LogDirectoryInventory) {
         (self.loop, self.inventory) = (loop, inventory)
@@ -25,6 +26,9 @@ final class LoadReporter: LoopService {
     /// Needs no timer, because the loop's maintenance wakes it often enough.
     func advance() {
         guard loop.now >= writes.nextSample else { return }
+        // Maintenance visits every log that has changed.
+        let visits: UInt64 = loop.schedule.visits
+        if exchange(&sampledVisits, with: visits) == visits, writes.skipSample(at: loop.now) { return }
         // A replica that is catching up grows faster than producers write.
         let inSync = loop.schedule.partitions(where: {
             $0.reader?.isClosed == false && loop.image.partitions[$0.key]?.isr.contains(loop.nodeID) == true
