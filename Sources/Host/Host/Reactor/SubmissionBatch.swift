@@ -4,8 +4,8 @@ import Vocabulary
 
 /// A turn's small sends and journal writes, which the loop's next wait submits in the same system call.
 ///
-/// A send is copied, so its connection goes on as if the socket had taken it. What the socket then refuses returns to
-/// the connection, which sends it before anything else.
+/// A send is copied, and its connection treats it as complete. After a short send, the remaining bytes return to the
+/// connection, which sends them first.
 final class SubmissionBatch {
     /// A larger send or write is worth its own call.
     static let operationBytesMax: Int = 8 << 10
