@@ -19,6 +19,9 @@ package struct LogLookUp: Sendable {
     /// Also read the header after the slice, if `LogSlice.nextOffset` needs that.
     package var findsNextOffset = false
 
+    /// It reads all the records, and not only a few headers.
+    package var verifiesChecksums: Bool { wanted.verifies }
+
     /// What is worth remembering, since the next reader may ask for it.
     struct Findings: Sendable {
         var from: (offset: Offset, position: Int64)?

@@ -4,6 +4,8 @@ import Vocabulary
 
 extension SegmentView {
     private static let chunkBytes: Int = 256 << 10
+    /// More takes too long for an event loop, even from the page cache.
+    private static let inlineBytesMax: Int = 4 << 20
 
     /// The length of the intact batches at the start of a range. librdkafka verifies no checksums by default.
     /// - Parameter verified: so many bytes of whole batches are known to be intact.
@@ -11,6 +13,9 @@ extension SegmentView {
         throws(DiskError) -> Int
     {
         if count <= verified { return count }
+        guard mayWait || count - verified <= Self.inlineBytesMax else {
+            throw DiskError(.wouldWait, "read", path)
+        }
         var scanner = BatchScanner(
             disk: disk, file: file, end: place.position + Int64(count),
             chunk: min(count - verified, Self.chunkBytes), mayWait: mayWait, residentBytesMax: .max)

@@ -52,4 +52,59 @@ struct FetchLookUpTests {
             }
         }
     }
+
+    /// Each partition begins with 600 KB, followed by more batches than its log remembers.
+    private func backlog(_ harness: LoopHarness, partitions: Int32) throws -> FetchRequest {
+        var config = LoopHarness.config(writeCaching: true)
+        config.log.segmentBytes = 16 << 20
+        let topic = try harness.addTopic("t", partitions: Int(partitions), config: config)
+        let (producer, large) = (harness.connect(), makeBatch([String(repeating: "x", count: 600_000)]))
+        for partition in 0..<partitions {
+            for batch in [large] + Array(repeating: makeBatch(["small"]), count: 260) {
+                var request = makeProduce(topic, batch)
+                request.topicData[0].partitionData[0].index = partition
+                _ = try harness.ask(request, from: producer)
+            }
+        }
+        var request = makeFetch(topic, from: 0)
+        request.topics[0].partitions = (0..<partitions).map { makeFetch(topic, $0, from: 0).topics[0].partitions[0] }
+        return request
+    }
+
+    private func served(_ response: FetchResponse?) -> [Int32] {
+        response?.responses.flatMap(\.partitions).filter { $0.records?.count ?? 0 > 600_000 }.map(\.partitionIndex) ?? []
+    }
+
+    @Test func `a cached backlog is verified over several turns, without the pool`() throws {
+        let harness = LoopHarness()
+        let (request, client) = (try backlog(harness, partitions: 3), harness.connect())
+        harness.holdsWork = true
+        let before = harness.dataLoopMailCount
+        #expect(served(try harness.ask(request, from: client)) == [0, 1, 2])
+        #expect(harness.dataLoopMailCount - before == 2)
+    }
+
+    @Test func `the loop stops at its first cache miss, and does not repeat the pool's reads`() throws {
+        let harness = LoopHarness()
+        let (request, client) = (try backlog(harness, partitions: 3), harness.connect())
+        harness.disk.setColdReads(percent: 100)
+        harness.holdsWork = true
+        harness.disk.resetCounts()
+        harness.send(request, from: client)
+        #expect(harness.disk.count(.read) == 1)
+
+        harness.disk.setColdReads(percent: 0)
+        harness.disk.resetCounts()
+        harness.releaseWork()
+        // For each partition, the pool reads a header and three chunks. The loop reads that header again.
+        #expect(harness.disk.count(.read) == 3 * 5)
+        #expect(served(try harness.answer(to: FetchRequest.self, from: client)) == [0, 1, 2])
+    }
+
+    @Test func `a look-up does not take the turn of an earlier partition`() throws {
+        let harness = LoopHarness()
+        var request = try backlog(harness, partitions: 2)
+        request.maxBytes = 1 << 20
+        #expect(served(try harness.ask(request, from: harness.connect())) == [0])
+    }
 }

@@ -26,6 +26,7 @@ final class LoopHarness {
     /// Work asked for and not yet done, while `holdsWork`.
     private(set) var heldWork: [WorkRequest] = []
     var holdsWork = false
+    private(set) var dataLoopMailCount = 0
     /// What went to the control loop.
     var control: [any LoopMessage] = []
     /// Connections that a loop wants to other brokers.
@@ -206,7 +207,9 @@ final class LoopHarness {
     private func carryOut(_ effect: LoopEffect) {
         switch effect {
         case .post(let mail) where mail.loop == .control: control.append(mail.message)
-        case .post(let mail): loops[mail.loop.index].deliver(mail.message, now: now)
+        case .post(let mail):
+            dataLoopMailCount += 1
+            loops[mail.loop.index].deliver(mail.message, now: now)
         case .sync(let request): holdsSyncs ? heldSyncs.append(request) : carryOut(request)
         case .writeBack: break
         case .object(_, let mail): carryOut(.post(mail(.failure(.noStore))))

@@ -20,7 +20,8 @@ struct ConsumerFetches {
         var unknownCount = 0
         // These go to the end of the queue, so that the first partitions do not starve the others.
         var served: [Int] = []
-        for slot in set.takeQueue() {
+        let queue = set.takeQueue()
+        for slot in queue {
             if found.byteCount > 0, found.byteCount >= bytesMax {
                 set.enqueue(slot)
                 continue
@@ -73,6 +74,11 @@ struct ConsumerFetches {
             if slice == nil { set.enqueue(slot) } else { served.append(slot) }
         }
         for slot in served { set.enqueue(slot) }
+        // The pass is repeated after the look-ups, and a partition must keep its turn until then.
+        if !found.lookUps.isEmpty {
+            let queued = Set(set.takeQueue())
+            for slot in queue where queued.contains(slot) { set.enqueue(slot) }
+        }
         if filledBytes >= wait.minBytes || unknownCount == set.count { found.isDue = true }
         return found
     }

@@ -152,6 +152,7 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
     func resume(_ wait: FetchWait) {
         if wait.isComplete || wait.isLookingUp { return }
         authorizer?.refresh(wait)
+        (wait.inlineBytesLeft, wait.isCold) = (FetchWork.sliceBytes, false)
         let found = wait.set.follower.map { followers.collect(for: $0, wait) } ?? consumers.collect(wait)
         if !found.remote.isEmpty { forwarder.forward(found, of: wait) { [unowned self] in resume(wait) } }
         if !found.lookUps.isEmpty { return lookUp(found, for: wait) }
@@ -184,13 +185,17 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
     private func lookUp(_ found: FetchFound, for wait: FetchWait) {
         wait.set.takeBack(found)
         (wait.isLookingUp, wait.connection.client.delayedRequest) = (true, wait)
-        let work = FetchWork(found.lookUps, maxBytes: wait.maxBytes)
-        let place = WorkPlace(maintaining: found.lookUps.map(\.partition.disk))
-        work.run(on: loop, in: place, for: wait) { [unowned self] in
-            for result in work.outcomes { wait.lookedUp[result.wanted.slot] = result }
+        for part in found.parts { wait.verified[part.slot] = part.read.slice }
+        let work = FetchWork(found.lookUps, maxBytes: wait.maxBytes - found.byteCount)
+        work.run(on: loop, for: wait) { [unowned self] in
+            for result in work.outcomes {
+                wait.lookedUp[result.wanted.slot] = result
+                if case .success(let slice?) = result.outcome { wait.verified[result.wanted.slot] = slice }
+            }
             wait.isLookingUp = false
             resume(wait)
-            wait.lookedUp = [:]
+            // Otherwise two partitions could need look-ups in turn, without end.
+            if !wait.isLookingUp { wait.lookedUp = [:] }
         }
     }
 

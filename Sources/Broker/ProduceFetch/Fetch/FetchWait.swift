@@ -31,12 +31,16 @@ final class FetchWait: DelayedRequest {
     var isWoken: Bool = false
     /// The request must not wait for more records.
     var isHurried: Bool = false
-    /// The work pool is reading indexes for it.
+    /// A `FetchWork` is running for it.
     var isLookingUp: Bool = false
     /// The results of that, by slot, for the next read.
     var lookedUp: [Int: (wanted: FetchLookUp, outcome: Result<LogSlice?, LogError>)] = [:]
-    /// Each slot's last looked-up records. A request that waits for `minBytes` reads them again after every append.
+    /// Each slot's records whose checksums hold. They are read again after a look-up, and while waiting for `minBytes`.
     var verified: [Int: LogSlice] = [:]
+    /// How many more bytes the current pass may verify. The rest is left to a `FetchWork`.
+    var inlineBytesLeft: Int = 0
+    /// The current pass has missed the page cache. Further attempts would start readahead that nothing paces.
+    var isCold: Bool = false
     var forwarded: ForwardedFetch = ForwardedFetch()
     var remote: RemoteFetch = RemoteFetch()
     private unowned let handler: FetchHandler
@@ -91,7 +95,7 @@ struct FetchFound {
     /// The partitions to watch, each with the offset that it had reached.
     var seen: [(slot: Int, highWatermark: Offset)] = []
     var remote: [(leader: BrokerID, slot: Int, topic: Topic)] = []
-    /// Index reads that would block the loop. The response waits for them.
+    /// Reads that would block the loop. The response waits for them.
     var lookUps: [FetchLookUp] = []
     var byteCount: Int = 0
     /// There are enough bytes, or something that the client must learn at once.

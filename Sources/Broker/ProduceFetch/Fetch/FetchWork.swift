@@ -15,8 +15,11 @@ struct FetchLookUp: Sendable {
     let lookUp: LogLookUp
 }
 
-/// Looks into files that are not in memory, for a Fetch request.
+/// The reads of a Fetch request that would block its loop: they miss the page cache, or have many checksums to verify.
 final class FetchWork: Work, @unchecked Sendable {
+    /// Other work gets its turn after so many bytes.
+    static let sliceBytes: Int = 500_000
+
     private let lookUps: [FetchLookUp]
     private(set) var outcomes: [(wanted: FetchLookUp, outcome: Result<LogSlice?, LogError>)] = []
     private var bytesLeft: Int
@@ -26,16 +29,36 @@ final class FetchWork: Work, @unchecked Sendable {
     /// - Parameter maxBytes: of the response. A look-up reads its records, so those that cannot fit are left for a later request.
     init(_ lookUps: [FetchLookUp], maxBytes: Int) { (self.lookUps, bytesLeft) = (lookUps, max(1, maxBytes)) }
 
-    func step() -> Bool {
+    func step() -> Bool { lookUpNext(mayWait: true) && hasMoreInSlice }
+
+    private var hasMoreInSlice: Bool { outcomes.count < lookUps.count && (bytesLeft > sliceEnd || bytesLeft <= 0) }
+
+    /// - Returns: false if it would have to wait for the disk.
+    private func lookUpNext(mayWait: Bool) -> Bool {
         let wanted = lookUps[outcomes.count]
-        let outcome: Result<LogSlice?, LogError> = bytesLeft > 0 ? Result(running: wanted.lookUp, mayWait: true) : .success(nil)
+        let outcome: Result<LogSlice?, LogError> = bytesLeft > 0 ? Result(running: wanted.lookUp, mayWait: mayWait) : .success(nil)
+        if !mayWait, outcome.wouldWait { return false }
         if case .success(let slice?) = outcome { bytesLeft -= slice.byteCount }
         outcomes.append((wanted, outcome))
-        return outcomes.count < lookUps.count && (bytesLeft > sliceEnd || bytesLeft <= 0)
+        return true
     }
 
-    /// A consumer's reads yield to the journal after each megabyte, until the request's deadline. A follower's never do.
-    func run(on loop: LoopEnvironment, in place: WorkPlace, for wait: FetchWait, completion: @escaping () -> Void) {
+    /// Cached records are verified on the loop, a slice in each turn, so that they never queue behind the disk.
+    func run(on loop: LoopEnvironment, for wait: FetchWait, completion: @escaping () -> Void) {
+        if wait.isCold {
+            return run(on: loop, in: WorkPlace(maintaining: lookUps.map(\.partition.disk)), for: wait, completion: completion)
+        }
+        let nextTurn = LoopCallback<Void>(on: loop.id) { [self, unowned loop] in
+            if wait.isComplete { return }
+            sliceEnd = bytesLeft - Self.sliceBytes
+            repeat { wait.isCold = !lookUpNext(mayWait: false) } while !wait.isCold && hasMoreInSlice
+            outcomes.count < lookUps.count ? run(on: loop, for: wait, completion: completion) : completion()
+        }
+        loop.post(nextTurn.mail(()))
+    }
+
+    /// A consumer's reads yield to the journal after each slice, until the request's deadline. A follower's never do.
+    private func run(on loop: LoopEnvironment, in place: WorkPlace, for wait: FetchWait, completion: @escaping () -> Void) {
         guard wait.set.follower == nil, !wait.isHurried, loop.now < wait.deadline,
             let journal = lookUps[outcomes.count].partition.disk.journal, let pacer = journal.activePacer(at: loop.now)
         else {
@@ -44,7 +67,7 @@ final class FetchWork: Work, @unchecked Sendable {
         }
         let readSlice = { [self, unowned loop] in
             let (began, bytesBefore) = (loop.now, bytesLeft)
-            sliceEnd = bytesLeft - 1_000_000
+            sliceEnd = bytesLeft - Self.sliceBytes
             journal.pace { $0.stepBegan(at: began) }
             loop.work.run(self, in: place, for: wait.connection) { [self, unowned loop] in
                 journal.pace { $0.stepEnded(began: began, now: loop.now, readBytes: bytesBefore - bytesLeft) }

@@ -3,6 +3,7 @@ import CommitLog
 import HashTreeCollections
 import Metadata
 import Partitions
+import Ports
 import Requests
 import Vocabulary
 
@@ -72,10 +73,10 @@ final class PartitionReader {
             (read.preferredReplica, read.slice, read.lookUp, read.isRemote) = (replica, nil, nil, false)
         }
         guard var lookUp = read.lookUp else { return consume read }
-        if wait.minBytes > 1 { lookUp.verified = wait.verified[slot] }
+        if !wait.verified.isEmpty { lookUp.verified = wait.verified[slot] }
         lookUp.findsNextOffset = cursor.isStreaming
-        var outcome = Result(running: lookUp, mayWait: false)
-        // The pages that the pool read may have been evicted again.
+        var outcome = runInline(lookUp, for: wait)
+        // The pages that were read for it may have been evicted again.
         if outcome.wouldWait, let known = wait.lookedUp[slot], known.wanted.partition === partition,
             known.wanted.offset == cursor.offset
         {
@@ -96,6 +97,22 @@ final class PartitionReader {
             read.error = .corruptMessage
         }
         return read
+    }
+
+    private func runInline(_ lookUp: LogLookUp, for wait: FetchWait) -> Result<LogSlice?, LogError> {
+        guard !lookUp.verifiesChecksums || lookUp.verified != nil || wait.inlineBytesLeft > 0 && !wait.isCold
+        else {
+            return .failure(.disk(DiskError(.wouldWait, "read", "")))
+        }
+        let outcome = Result(running: lookUp, mayWait: false)
+        if case .success(let slice?) = outcome {
+            if lookUp.verifiesChecksums {
+                wait.inlineBytesLeft -= max(0, slice.byteCount - (lookUp.verified?.byteCount ?? 0))
+            }
+        } else if outcome.wouldWait {
+            wait.isCold = true
+        }
+        return outcome
     }
 
     /// A leader that does not know the follower as a replica may have older metadata.
