@@ -90,3 +90,41 @@ def test_a_caching_leader_that_lost_power_is_not_elected_alone(tmp_path, broker_
         second.start(60)
         cluster.wait_in_sync(90)
         assert cluster.values("t")[0] == [b"value"]
+
+
+def caching_markers(server):
+    return list(server.log_dirs[0].glob(".caches-writes.*"))
+
+
+@pytest.mark.parametrize("change", ["topic-before-restart", "topic-after-restart", "broker-files"])
+def test_caching_is_turned_off_during_an_outage(tmp_path, change):
+    def turn_off():
+        done = needletail("topic", "alter", "t", "--config=write.caching=false", "--bootstrap", third.bootstrap)
+        assert done.returncode == 0, done.stderr
+
+    # A checkpoint of the high watermark would reveal the loss.
+    properties = SHORT_WAITS | {"leader.election.wait.ms": 1000, "replica.high.watermark.checkpoint.interval.ms": 600_000}
+    with closing(SplitCluster(tmp_path, 1, 3, properties)) as cluster:
+        first, second, third = cluster.brokers
+        for server in cluster.brokers:
+            server.properties["write.caching"] = str(change == "broker-files").lower()
+        config = {} if change == "broker-files" else {"write.caching": "true"}
+        cluster.start().create("t", [[2, 3]], config | {"min.insync.replicas": "1"})
+        cluster.wait_in_sync()
+        eventually(lambda: caching_markers(first))
+        cluster.write("t", {0: [b"value"]})
+        second.kill()
+        eventually(lambda: cluster.topics()["t"][0].isrs == [2], 60)
+        first.kill()
+        min(first.partition_directory("t").glob("*.log")).write_bytes(b"")
+        first.properties["write.caching"] = second.properties["write.caching"] = "false"
+        if change == "topic-before-restart":
+            turn_off()
+        first.start(60)
+        if change == "topic-after-restart":
+            turn_off()
+        time.sleep(3)  # Longer than the election's wait.
+        second.start(60)
+        cluster.wait_in_sync(90)
+        assert cluster.values("t")[0] == [b"value"]
+        eventually(lambda: not caching_markers(first) and not caching_markers(second))

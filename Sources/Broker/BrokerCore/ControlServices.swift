@@ -30,6 +30,7 @@ package final class ControlServices: LoopService {
     let loader: PartitionLoader
     let reconciler: Reconciler
     private let caching: CachingAgreement
+    private let cachingRecorder: CachingRecorder
     let scrubber: LogScrubber
     let cleaner: LogCleaner
     package let deleter: RecordDeleter
@@ -77,6 +78,7 @@ package final class ControlServices: LoopService {
             provisioner: provisioner,
             deferred: deferredLogs, mover: mover, losses: losses)
         caching = CachingAgreement(loop: loop, reconciler: reconciler)
+        cachingRecorder = CachingRecorder(loop: loop, topics: topics, disks: disks)
         scrubber = LogScrubber(loop: loop, disks: disks, losses: losses)
         cleaner = LogCleaner(loop: loop, topics: topics, disks: disks, mover: mover, scrubber: scrubber)
         deleter = RecordDeleter(loop: loop, controller: controller, disks: disks)
@@ -135,6 +137,7 @@ package final class ControlServices: LoopService {
 
     /// The periodic maintenance of disks and logs.
     package func advance() {
+        cachingRecorder.markNewTopics()
         guard loop.now >= loop.schedule.nextTick else { return }
         disks.tick()
         tails.tick()
@@ -142,6 +145,7 @@ package final class ControlServices: LoopService {
         if loop.phase == .serving {
             initialTopics.create()
             caching.tick()
+            cachingRecorder.unmarkSyncedTopics()
             scrubber.tick()
             cleaner.startIfDue()
         }

@@ -258,6 +258,9 @@ package final class Partition: Sendable {
     /// -1 when offline.
     package var logEnd: Offset { withReader { $1?.endOffset ?? -1 } }
     package var isDurable: Bool { withReader { $0.durable.value >= $1?.endOffset ?? 0 } }
+    package func isDurable(upTo end: Offset) -> Bool {
+        withReader { $0.durable.value >= min(end, $1?.endOffset ?? 0) }
+    }
     package var mark: Mark { withReader { ($1?.endOffset ?? 0, $0.truncations) } }
     package var shardStatus: ShardStatus { shard.load() ?? shard.storeIfNil(ShardStatus()) }
 

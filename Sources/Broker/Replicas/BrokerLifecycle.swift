@@ -157,7 +157,11 @@ package struct BrokerLifecycle {
             [(logs: [(partition: TopicPartition, topicID: TopicID, marks: LogMarks)], isClean: Bool)] = []
         for (index, entry) in loop.directories.enumerated() {
             // Logs that were never opened still need the recovery that they needed at the start.
-            closed.append(([], loop.phase != .registering || entry.directory?.wasClean == true))
+            // A loss of cached writes must be found again, unless the controller knows of it.
+            let isRecovered =
+                loop.phase == .serving
+                || loop.phase == .fenced && entry.directory?.cachingTopics.isEmpty != false
+            closed.append(([], isRecovered || entry.directory?.wasClean == true))
             let open = loop.schedule.partitions(in: index).compactMap { partition in
                 let (loops, log, idle) = partition.shutDown()
                 if let marks = idle?.marks(highWatermark: partition.highWatermark) {

@@ -105,9 +105,10 @@ struct EvidenceElection {
         if hasAllReports, lostCount <= 1, !isLossKnown || rules.cachesWrites {
             return winner(best, isUnclean: rules.cachesWrites)
         }
-        // No replica can have more than the last leader had (KIP-966). It may have lost cached writes since.
+        // No replica can have more than the last leader had (KIP-966). But it is no candidate, so it may have lost cached
+        // writes, whatever `write.caching` is now.
         let isLastLeaderBack =
-            !isCandidateAbsent && (!rules.cachesWrites || hasAllReports || reports.count > 1)
+            !isCandidateAbsent && (hasAllReports || reports.count > 1)
             && electable.contains { $0.broker == state.lastKnownLeader }
         guard rules.allowsUnclean || isLastLeaderBack else { return nil }
         return hasAllReports || best.hasWaited || rules.allowsEmptied ? winner(best, isUnclean: true) : nil

@@ -52,6 +52,8 @@ package final class LogDirectory: Sendable {
     package let storageEpoch: Int64?
     /// When the directory was opened, `storage-epoch` was a copy of the file that the broker had written.
     package let isCopy: Bool
+    /// The topics that had `CachingMarkers` when the directory was opened.
+    package let cachingTopics: Set<TopicID>
     private let findings: Mutex<(warnings: [String], hasUnreportedLoss: Bool)>
     package let checkpoints: Checkpoints
     /// What the journal completed the logs with, and how far each reached for certain.
@@ -61,7 +63,7 @@ package final class LogDirectory: Sendable {
 
     private init(
         disk: any Disk, identity: DirectoryIdentity, isNew: Bool, wasClean: Bool, warnings: [String], checkpoints: Checkpoints,
-        epochFile: StorageEpochFile?, hasUnreportedLoss: Bool
+        epochFile: StorageEpochFile?, entries: [DirectoryEntry]
     ) {
         self.disk = disk
         self.identity = identity
@@ -69,7 +71,8 @@ package final class LogDirectory: Sendable {
         self.wasClean = wasClean
         storageEpoch = epochFile?.epoch
         isCopy = epochFile?.isCopy(on: disk) ?? false
-        findings = Mutex((warnings, hasUnreportedLoss))
+        findings = Mutex((warnings, entries.contains { $0.name == MarkerFile.unreportedLoss.name }))
+        cachingTopics = Set(entries.compactMap { $0.isDirectory ? nil : CachingMarkers.topic(ofFile: $0.name) })
         self.checkpoints = checkpoints
     }
 
@@ -143,8 +146,7 @@ package final class LogDirectory: Sendable {
             }
             return LogDirectory(
                 disk: disk, identity: found ?? identity, isNew: found == nil, wasClean: wasClean, warnings: warnings,
-                checkpoints: checkpoints, epochFile: epochFile,
-                hasUnreportedLoss: entries.contains { $0.name == MarkerFile.unreportedLoss.name })
+                checkpoints: checkpoints, epochFile: epochFile, entries: entries)
         } catch {
             throw .disk(error)
         }
@@ -199,6 +201,7 @@ package final class LogDirectory: Sendable {
             recoveryPoint: marks.recoveryPoint, logStartOffset: marks.startOffset,
             durableOffset: completion.withLock { $0?.durableOffsets[.init(partition: partition, topicID: topicID)] }, clean: wasClean)
         start.mayHaveHole = hasUnreportedLoss
+        start.cachesWrites = !wasClean && cachingTopics.contains(topicID)
         return start
     }
 

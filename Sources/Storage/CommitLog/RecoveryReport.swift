@@ -17,7 +17,7 @@ package struct RecoveryStart: Equatable, Sendable {
     package var readableUploadEnd: Offset?
     /// A compacted log that ends before this offset is downloaded again when it is elected.
     package var backupEnd: Offset = 0
-    /// The topic has `write.caching`.
+    /// The topic has `write.caching`, or had it at the crash.
     package var cachesWrites = false
     /// The journal's replay may have extended a shortened segment, and left zeros below the recovery point.
     var mayHaveHole: Bool = false

@@ -77,7 +77,10 @@ package final class LostReplicas: LoopService {
         guard job.isHere, !job.isSoleCopy, let index = job.directory else { return nil }
         let restarting = UnsoundReplica(key: job.key, directory: loop.directories[index].disk.directoryID)
         // A corrupt journal may have held acknowledged records that are in no segment.
-        let isSuspect = job.isRolledBack || loop.directories[index].directory?.hasUnreportedLoss == true
+        // So may the page cache, if `write.caching` was on at the crash. The controller knows only the current value.
+        let isSuspect =
+            job.isRolledBack || loop.directories[index].directory?.hasUnreportedLoss == true
+            || job.recovery.cachesWrites && !job.config.writeCaching
         switch outcome {
         case .vanished:
             return UnsoundReplica(key: job.key, directory: restarting.directory, hasVanished: true)

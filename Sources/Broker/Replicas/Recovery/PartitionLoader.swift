@@ -179,7 +179,7 @@ package final class PartitionLoader {
         }
         let home = directories[chosen ?? 0]
         var recovery = home.directory?.recoveryStart(of: id, topic) ?? RecoveryStart()
-        recovery.cachesWrites = config.writeCaching
+        if config.writeCaching { recovery.cachesWrites = true }
         recovery.acceptsMissingSegments = isSoleCopy || hasNoIntactReplica(state)
         let remote = loop.image.remote[TopicIDPartition(topic: topic, partition: id.partition)]
         recovery.uploaded = remote.map { $0.start..<$0.end } ?? 0..<0

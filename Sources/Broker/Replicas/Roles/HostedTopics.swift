@@ -7,6 +7,7 @@ package final class HostedTopics {
     private let loop: ControlEnvironment
     package private(set) var all: [TopicID: RunningTopic] = [:]
     private var queue: ReconcileQueue = ReconcileQueue()
+    private var cachingChanges: [TopicID] = []
 
     package init(loop: ControlEnvironment) { self.loop = loop }
 
@@ -17,10 +18,22 @@ package final class HostedTopics {
         if let known = all[id] { return known }
         let topic = RunningTopic(name: name, id: id, config: config)
         all[id] = topic
+        if config.writeCaching { cachingChanges.append(id) }
         return topic
     }
 
-    func remove(_ topic: RunningTopic) { all[topic.id] = nil }
+    func configure(_ topic: RunningTopic, with config: TopicConfig) {
+        if topic.config.writeCaching != config.writeCaching { cachingChanges.append(topic.id) }
+        topic.config = config
+    }
+
+    func remove(_ topic: RunningTopic) {
+        all[topic.id] = nil
+        if topic.config.writeCaching { cachingChanges.append(topic.id) }
+    }
+
+    /// The topics that have begun or ceased to cache writes since the last call.
+    func takeCachingChanges() -> [TopicID] { exchange(&cachingChanges, with: []) }
 
     // MARK: - What the data loops see
 

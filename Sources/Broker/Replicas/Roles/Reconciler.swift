@@ -123,7 +123,7 @@ package final class Reconciler: LoopService {
         let topic = topics.topic(state.id, named: state.name, config: config)
         if topic.config != config {
             steps -= 1
-            topic.config = config
+            topics.configure(topic, with: config)
             for case let partition? in topic.partitions { roles.apply(config, to: partition) }
         }
         var assigned: [DirectoryAssignment] = []

@@ -1,0 +1,77 @@
+import BrokerRuntime
+import CommitLog
+import Partitions
+import Ports
+import Vocabulary
+
+/// Maintains the `CachingMarkers`. `write.caching` can be turned off while this broker is down, so after a crash the
+/// configuration does not tell which logs may have lost acknowledged records.
+package final class CachingRecorder {
+    private let loop: ControlEnvironment
+    private let topics: HostedTopics
+    private let disks: DiskMonitor
+    /// The topics that need a marker.
+    private var marked: Set<TopicID> = []
+    /// Those among them that no longer cache, with their log ends at that time.
+    private var syncing: [TopicID: [Offset]] = [:]
+    /// By directory index: whether to create or remove a topic's marker.
+    private var pending: [Int: [TopicID: Bool]] = [:]
+    private var writing: Set<Int> = []
+    private var hasReadMarkers: Bool = false
+
+    package init(loop: ControlEnvironment, topics: HostedTopics, disks: DiskMonitor) {
+        (self.loop, self.topics, self.disks) = (loop, topics, disks)
+    }
+
+    package func markNewTopics() {
+        let changed = topics.takeCachingChanges()
+        if changed.isEmpty { return }
+        for id in changed { note(id) }
+        write()
+    }
+
+    /// Call only while the broker serves. Before that, the controller may not know of the losses.
+    package func unmarkSyncedTopics() {
+        if !exchange(&hasReadMarkers, with: true) {
+            for id in loop.directories.flatMap({ $0.directory?.cachingTopics ?? [] }) { note(id) }
+        }
+        for (id, ends) in syncing where topics[id]?.config.writeCaching != true {
+            guard zip(topics[id]?.partitions ?? [], ends).allSatisfy({ $0?.isDurable(upTo: $1) ?? true })
+            else { continue }
+            syncing[id] = nil
+            marked.remove(id)
+            enqueue(id, isMarked: false)
+        }
+        write()
+    }
+
+    private func note(_ id: TopicID) {
+        guard topics[id]?.config.writeCaching == true else {
+            return syncing[id] = topics[id]?.partitions.map { $0?.logEnd ?? 0 } ?? []
+        }
+        syncing[id] = nil
+        if marked.insert(id).inserted { enqueue(id, isMarked: true) }
+    }
+
+    private func enqueue(_ id: TopicID, isMarked: Bool) {
+        for index in loop.directories.indices { pending[index, default: [:]][id] = isMarked }
+    }
+
+    private func write() {
+        for index in pending.keys.sorted() where !writing.contains(index) {
+            guard let changes = pending.removeValue(forKey: index), !loop.directories[index].isOffline else {
+                continue
+            }
+            let disk = loop.directories[index].disk
+            writing.insert(index)
+            loop.work.run(in: .maintenance(disk)) {
+                Result { () throws(DiskError) in try CachingMarkers.apply(changes, on: disk.disk) }
+            } completion: { [unowned self] outcome in
+                writing.remove(index)
+                guard case .failure(let error) = outcome else { return write() }
+                pending[index, default: [:]].merge(changes) { newer, _ in newer }
+                if !error.isResourceShortage { disks.failed(disk, error) }
+            }
+        }
+    }
+}
