@@ -238,6 +238,10 @@ package final class Cluster {
     func isInSync(_ partition: Partition, on node: SimulatedNode) -> Bool { partitionChecker.isInSync(partition, on: node) }
 
     func noteLedgerTopics(_ specs: [TopicSpec]) {
+        if specs.contains(where: \.cachesWrites) {
+            partitionChecker.cachesWrites = true
+            for node in nodes.dropLast() { node.keepsPageCache = true }
+        }
         partitionChecker.ledgerTopics = Set(specs.map(\.name) + [BackupCommands.copyName])
         partitionChecker.uncleanTopics = Set(specs.filter(\.isUnclean).map(\.name))
         kafka.pinnedTopics = partitionChecker.uncleanTopics

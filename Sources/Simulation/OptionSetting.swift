@@ -167,6 +167,7 @@ package struct OptionSetting {
             Bool(text).map { $0 ? options.enableCompaction() : options.disableCompaction() }
         }
         all["variesRequests"] = plain(\.workload.topics.variesRequests)
+        all["writeCaching"] = plain(\.workload.topics.cachesWrites)
         all["policies"] = list(\.workload.topics.keyedPolicies)
         all["keyedTransactors"] = number(\.workload.topics.transactionalProducers)
         all["keyedPauseMs"] = number(\.workload.topics.pauseMs, min: 1)

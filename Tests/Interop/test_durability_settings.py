@@ -103,7 +103,8 @@ def test_caching_is_turned_off_during_an_outage(tmp_path, change):
         assert done.returncode == 0, done.stderr
 
     # A checkpoint of the high watermark would reveal the loss.
-    properties = SHORT_WAITS | {"leader.election.wait.ms": 1000, "replica.high.watermark.checkpoint.interval.ms": 600_000}
+    properties = SHORT_WAITS | {"leader.election.wait.ms": 1000,
+                                "replica.high.watermark.checkpoint.interval.ms": 600_000}
     with closing(SplitCluster(tmp_path, 1, 3, properties)) as cluster:
         first, second, third = cluster.brokers
         for server in cluster.brokers:

@@ -37,6 +37,8 @@ struct PartitionChecker {
 
     /// Their records may be deleted, and `RecordLedger` judges their log start offsets.
     var ledgerTopics: Set<String> = []
+    /// The ledger's topics may commit records that are not fsynced.
+    var cachesWrites: Bool = false
     var uncleanTopics: Set<String> = []
     private var leaders: [TopicIDPartition: [LeaderEpoch: Int]] = [:]
     private var committed: [TopicIDPartition: [Int64: Batch]] = [:]
@@ -66,7 +68,8 @@ struct PartitionChecker {
         }
         for (node, partition) in replicas { look(at: partition, on: node, world) }
         for (node, partition) in replicas where isInSync(partition, on: node) {
-            let end = partition.position()?.durable ?? partition.logEnd
+            let isCached = cachesWrites && ledgerTopics.contains(partition.id.topic)
+            let end = isCached ? partition.logEnd : partition.position()?.durable ?? partition.logEnd
             guard let committed = highest[partition.key], end < committed else { continue }
             // The replicas of a restored partition begin empty.
             if committed <= newest?.remote[partition.key].map({ max($0.restoredEnd, $0.manifest == nil && end == 0 ? $0.start : 0) }) ?? 0 { continue }

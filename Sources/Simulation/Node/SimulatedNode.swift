@@ -55,6 +55,8 @@ package final class SimulatedNode {
     var mayLackRecords = false
     /// It has a replica of a partition with unclean elections.
     var mayTruncateCommitted: Bool = false
+    /// To its disks, a power loss is only a crash of the process.
+    var keepsPageCache: Bool = false
     var store: SimulatedStore?
     var clusterID: String = SimulatedBroker.clusterID
     var didLog: ((_ message: String) -> Void)?
@@ -150,7 +152,7 @@ package final class SimulatedNode {
         world.note(place, kind == .power ? "LOST POWER" : "KILLED")
         if kind == .power { network.powerFailed(host) } else { network.processDied(host) }
         forget()
-        for disk in disks { disk.crash(kind, using: &diskChance) }
+        for disk in disks { disk.crash(keepsPageCache ? .process : kind, using: &diskChance) }
     }
 
     /// An orderly end, as by SIGTERM: the data loops go, then the control loop, then, once the others know, the quorum loop.

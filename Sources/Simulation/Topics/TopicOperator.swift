@@ -94,6 +94,9 @@ final class TopicOperator: ClientDriver {
     }
 
     private func anyConfig(of spec: TopicSpec) -> (name: String, value: String) {
+        if spec.cachesWrites, world.workload.once(in: 2) {
+            return ("write.caching", "\(world.workload.once(in: 2))")
+        }
         var choices: [(name: String, value: String)] = [
             ("segment.ms", "\(world.workload.pick(200, 500, 2000))"),
             ("index.interval.bytes", "\(world.workload.pick(1, 200, 4096))"),

@@ -21,6 +21,8 @@ package struct TopicOptions: Sendable {
     var hasClockSkew: Bool = false
     /// Clients also write with acks=1, repeat old EndTxn requests, and ask for the latest offset.
     var variesRequests: Bool = false
+    /// The topics begin with `write.caching`, which `alterConfig` switches. Only one broker can lose its page cache.
+    var cachesWrites: Bool = false
 
     // The presets.
     package var keyedPolicies: [TopicSpec.Policy] = [.compact, .compactDelete]
@@ -114,8 +116,14 @@ extension SimulationOptions {
         let allowsUnclean =
             store.isEnabled && voters >= 3 && !faults.kinds.contains(.membership) && !liveness.isEnabled
             && faults.operations.faults.isEmpty
+        // A second broker that loses records could have had the last copy.
+        let cachesWrites =
+            topics.cachesWrites && brokerRoleCount >= 3 && faults.operations.faults.isEmpty
+            && !startsAtInitialVersion
+        if cachesWrites { faults.kinds.removeAll { [.wipe, .failSync, .failWriteBack].contains($0) } }
         topics.specs = (topics.specs + presets).filter { !$0.isUnclean || allowsUnclean }.map { drawn in
             var spec = drawn
+            spec.cachesWrites = cachesWrites && !spec.isUnclean
             if !store.isEnabled { (spec.isTiered, spec.switchesTiering) = (false, false) }
             spec.isQueue = spec.isQueue && workload.shares.isEnabled
             spec.isValidated = spec.isValidated && usesSchemas

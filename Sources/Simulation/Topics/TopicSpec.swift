@@ -27,6 +27,8 @@ package struct TopicSpec: Sendable {
     /// The share groups read it.
     var isQueue: Bool = false
     var isValidated: Bool = false
+    /// At first. The operator switches that.
+    var cachesWrites: Bool = false
     /// It has two replicas, and only `UncleanElection` writes to it.
     var isUnclean: Bool = false
     /// No record gets old enough to be compacted.
@@ -111,6 +113,7 @@ package struct TopicSpec: Sendable {
             configs.append(("local.retention.ms", "\(limit)"))
         }
         if isValidated { configs.append(("value.schema.validation", "payload")) }
+        if cachesWrites { configs += [("write.caching", "true"), ("min.insync.replicas", "2")] }
         if isUnclean { configs.append(("min.insync.replicas", "1")) }
         return configs
     }
@@ -121,7 +124,7 @@ extension TopicSpec: CustomStringConvertible {
         let flags: KeyValuePairs<String, Bool> = [
             "trimmed": isTrimmed, "re-created": isRecreated, "tiered": isTiered,
             "switched": switchesTiering, "evicted": evictsRecords, "queue": isQueue, "validated": isValidated,
-            "uncompacted": isCompacted && delaysCompaction,
+            "uncompacted": isCompacted && delaysCompaction, "write caching": cachesWrites,
         ]
         let limits = "retention \(retentionMs) ms and \(retentionBytes) bytes, segments of \(segmentMs) ms"
         let words = ["\(policy)", "\(partitions) partitions", limits] + flags.filter(\.value).map(\.key)
