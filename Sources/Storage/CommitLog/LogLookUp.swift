@@ -5,7 +5,7 @@ import Vocabulary
 package struct LogLookUp: Sendable {
     let reader: LogReader
     let disk: any Disk
-    let wanted: ReadRange
+    var wanted: ReadRange
     /// The one that holds the first offset wanted. Nil if the log was closed.
     var segment: SegmentView?
     /// Of the log when it was asked.
@@ -21,6 +21,9 @@ package struct LogLookUp: Sendable {
 
     /// It reads all the records, and not only a few headers.
     package var verifiesChecksums: Bool { wanted.verifies }
+
+    /// Only a response's first batch may exceed the limit.
+    package mutating func enforceLimit() { wanted.minOneBatch = false }
 
     /// What is worth remembering, since the next reader may ask for it.
     struct Findings: Sendable {
@@ -164,9 +167,9 @@ package struct LogLookUp: Sendable {
             }
         }
         if let end = reader.repairLimit(after: place.position, in: segment.log) { count = min(count, Int(end - place.position)) }
+        var verifiedEnd: Offset?
         if wanted.verifies {
-            let known = verified.flatMap { $0.file == segment.file && $0.position == place.position ? $0.byteCount : nil }
-            count = try segment.validBytes(from: place, count: count, verified: known ?? 0, disk, mayWait: mayWait)
+            (count, verifiedEnd) = try segment.validBytes(from: place, count: count, after: verified, disk, mayWait: mayWait)
             if count == 0 { return .damaged(position: place.position, detail: "batch checksum or offset mismatch") }
         } else if count > place.size {
             count = try search.withoutDoubtfulEnd(from: place, count: count)
@@ -177,10 +180,11 @@ package struct LogLookUp: Sendable {
             nextOffset = base
             findings.cut = (base.value...base.value, place.position + Int64(count))
         }
-        let slice = LogSlice(
+        var slice = LogSlice(
             file: segment.file, position: place.position, byteCount: count,
             firstOffset: Offset(place.baseOffset), hasSuccessor: wanted.bound > segment.endOffset,
             isCut: Int64(count) < available, nextOffset: nextOffset)
+        slice.verifiedEnd = verifiedEnd
         let isExhausted = wanted.skipsEmpty && place.isEmpty && place.position + Int64(place.size) == segment.size
         return isExhausted ? .next(empty: slice) : .slice(slice)
     }

@@ -7,7 +7,7 @@ struct ReadRange: Sendable {
     let from: Offset
     let bound: Offset
     let maxBytes: Int
-    let minOneBatch: Bool
+    var minOneBatch: Bool
     /// There may be aborted transactions, and the slice is to name them.
     var tellsAborted = false
     /// Start at the first batch with records, because KafkaJS never advances past a response without any. If there is

@@ -16,6 +16,8 @@ package struct LogSlice: Equatable, Sendable {
     package let nextOffset: Offset?
     /// Transactions with records in it that count for nothing, for readers who asked for that.
     package internal(set) var aborted: [AbortedTransaction] = []
+    /// The offset after its last batch, if all its batches were verified.
+    package internal(set) var verifiedEnd: Offset?
 
     package init(
         file: SegmentFile, position: Int64, byteCount: Int, firstOffset: Offset, hasSuccessor: Bool = false,

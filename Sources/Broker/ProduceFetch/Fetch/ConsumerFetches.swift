@@ -18,10 +18,7 @@ struct ConsumerFetches {
         // For `minBytes`, a partition that reaches its limit counts as that limit, although batches stay whole.
         var filledBytes = 0
         var unknownCount = 0
-        // These go to the end of the queue, so that the first partitions do not starve the others.
-        var served: [Int] = []
-        let queue = set.takeQueue()
-        for slot in queue {
+        for slot in set.takeQueue() {
             if found.byteCount > 0, found.byteCount >= bytesMax {
                 set.enqueue(slot)
                 continue
@@ -39,10 +36,12 @@ struct ConsumerFetches {
                 let isServed = RemoteFetches(loop: loop).collect(
                     read, slot, of: wait, maxBytes: limit,
                     minOneBatch: found.byteCount + wait.forwarded.byteCount == 0, into: &found)
-                if isServed { served.append(slot) } else { set.enqueue(slot) }
+                if isServed { found.served.append(slot) }
+                set.enqueue(slot)
                 continue
             }
             if let lookUp = read.lookUp, let partition = set[slot].partition {
+                if found.lookUps.isEmpty { found.bytesBeforeLookUps = found.byteCount }
                 found.lookUps.append(
                     FetchLookUp(slot: slot, partition: partition, offset: fetchOffset, lookUp: lookUp))
                 set.enqueue(slot)
@@ -71,13 +70,8 @@ struct ConsumerFetches {
             } else if !hasMore {
                 continue
             }
-            if slice == nil { set.enqueue(slot) } else { served.append(slot) }
-        }
-        for slot in served { set.enqueue(slot) }
-        // The pass is repeated after the look-ups, and a partition must keep its turn until then.
-        if !found.lookUps.isEmpty {
-            let queued = Set(set.takeQueue())
-            for slot in queue where queued.contains(slot) { set.enqueue(slot) }
+            if slice != nil { found.served.append(slot) }
+            set.enqueue(slot)
         }
         if filledBytes >= wait.minBytes || unknownCount == set.count { found.isDue = true }
         return found

@@ -60,7 +60,9 @@ struct FetchForwarder {
         // The records pass through memory, so the connection's buffer limit applies. A batch stays whole.
         let share = min(
             wait.maxBytes / (byLeader.count + (found.byteCount > 0 ? 1 : 0)), wait.connection.outputMax)
-        let mayWait = !found.isDue && found.lookUps.isEmpty && !wait.forwarded.hasResponse && !wait.isHurried
+        let mayWait =
+            !found.isDue && (found.lookUps.isEmpty || wait.minBytes > 1) && !wait.forwarded.hasResponse
+            && !wait.isHurried
         for leader in byLeader.keys.sorted() {
             var request = FetchRequest(
                 maxWaitMs: mayWait ? Int32(clamping: max(0, (wait.deadline - loop.now) / 1_000_000)) : 0,

@@ -179,14 +179,15 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
                 resume(wait)
             }
         }
+        wait.keepVerified(found)
         watches.watch(found, of: wait.set)
     }
 
     private func lookUp(_ found: FetchFound, for wait: FetchWait) {
         wait.set.takeBack(found)
         (wait.isLookingUp, wait.connection.client.delayedRequest) = (true, wait)
-        for part in found.parts { wait.verified[part.slot] = part.read.slice }
-        let work = FetchWork(found.lookUps, maxBytes: wait.maxBytes - found.byteCount)
+        wait.keepVerified(found)
+        let work = FetchWork(found.lookUps, maxBytes: wait.maxBytes - found.bytesBeforeLookUps)
         work.run(on: loop, for: wait) { [unowned self] in
             for result in work.outcomes {
                 wait.lookedUp[result.wanted.slot] = result
@@ -200,6 +201,7 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
     }
 
     private func respond(to wait: FetchWait, _ found: FetchFound) {
+        if wait.set.isInSession { wait.set.moveToEnd(found.served) }
         end(wait)
         // A session keeps watching its idle partitions between requests.
         if wait.set.isInSession { watches.watch(found, of: wait.set) }

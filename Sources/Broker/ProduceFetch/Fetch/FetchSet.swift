@@ -177,6 +177,17 @@ final class FetchSet {
         queue.append(slot)
     }
 
+    /// So that the first partitions do not starve the others.
+    /// - Parameter served: in the order of the queue.
+    func moveToEnd(_ served: [Int]) {
+        if served.isEmpty || served.count == queue.elements.count { return }
+        var next = 0
+        for slot in takeQueue() {
+            if next < served.count, served[next] == slot { next += 1 } else { enqueue(slot) }
+        }
+        for slot in served { enqueue(slot) }
+    }
+
     /// It is not looked at before the follower names it.
     func rest(_ slot: Int) { entries[slot]!.isResting = true }
 

@@ -74,6 +74,13 @@ final class FetchWait: DelayedRequest {
         handler.resume(self)
     }
 
+    /// Call when a pass ends without a response.
+    func keepVerified(_ found: FetchFound) {
+        for part in found.parts where part.read.slice?.verifiedEnd != nil {
+            verified[part.slot] = part.read.slice
+        }
+    }
+
     func resume() { handler.resume(self) }
 
     func connectionClosed() { handler.end(self) }
@@ -98,6 +105,10 @@ struct FetchFound {
     /// Reads that would block the loop. The response waits for them.
     var lookUps: [FetchLookUp] = []
     var byteCount: Int = 0
+    /// The bytes of the partitions whose turn is before that of the first look-up.
+    var bytesBeforeLookUps: Int = 0
+    /// A consumer's partitions with records, in the order of the queue.
+    var served: [Int] = []
     /// There are enough bytes, or something that the client must learn at once.
     var isDue: Bool = false
     /// When to read again even if no partition changes.

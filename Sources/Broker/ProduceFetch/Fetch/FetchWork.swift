@@ -12,7 +12,7 @@ struct FetchLookUp: Sendable {
     let slot: Int
     let partition: Partition
     let offset: Offset
-    let lookUp: LogLookUp
+    var lookUp: LogLookUp
 }
 
 /// The reads of a Fetch request that would block its loop: they miss the page cache, or have many checksums to verify.
@@ -23,6 +23,7 @@ final class FetchWork: Work, @unchecked Sendable {
     private let lookUps: [FetchLookUp]
     private(set) var outcomes: [(wanted: FetchLookUp, outcome: Result<LogSlice?, LogError>)] = []
     private var bytesLeft: Int
+    private var hasRecords: Bool = false
     /// The work returns to its loop when `bytesLeft` has fallen to this.
     private var sliceEnd: Int = .min
 
@@ -35,10 +36,11 @@ final class FetchWork: Work, @unchecked Sendable {
 
     /// - Returns: false if it would have to wait for the disk.
     private func lookUpNext(mayWait: Bool) -> Bool {
-        let wanted = lookUps[outcomes.count]
+        var wanted = lookUps[outcomes.count]
+        if hasRecords { wanted.lookUp.enforceLimit() }
         let outcome: Result<LogSlice?, LogError> = bytesLeft > 0 ? Result(running: wanted.lookUp, mayWait: mayWait) : .success(nil)
         if !mayWait, outcome.wouldWait { return false }
-        if case .success(let slice?) = outcome { bytesLeft -= slice.byteCount }
+        if case .success(let slice?) = outcome { (bytesLeft, hasRecords) = (bytesLeft - slice.byteCount, true) }
         outcomes.append((wanted, outcome))
         return true
     }

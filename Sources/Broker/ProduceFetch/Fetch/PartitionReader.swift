@@ -86,8 +86,9 @@ final class PartitionReader {
                 outcome = .success(nil)
             }
         }
+        // Compaction or retention has replaced the segment. The consumer fetches again, and needs no new metadata.
+        if case .failure(.stale) = outcome, wait.set.follower == nil { outcome = .success(nil) }
         if outcome.wouldWait { read.lookUp = lookUp } else { read.found(outcome) }
-        if wait.minBytes > 1, let slice = read.slice { wait.verified[slot] = slice }
         if read.isDamaged { loop.post(.control(ReplicaFault.suspected(partition, from: cursor.offset))) }
         // Clients retry a storage error silently, which is right only if another replica can repair the batch.
         if case .failure(.corrupted) = outcome,
