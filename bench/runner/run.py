@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from ensemble import Ensemble
+from runner import machine
 from runner.launcher import Side, launch
 from runner.table import BASELINE, CACHING, KAFKA, NEEDLETAIL, Table
 from runner.target import Target
@@ -112,6 +113,12 @@ class Run(ExitStack):
             os.sync()
         if self.options.touch_gib:
             mmap.mmap(-1, self.options.touch_gib << 30, mmap.MAP_PRIVATE | mmap.MAP_POPULATE).close()
+
+    def await_quiet_disk(self) -> None:
+        """A virtual machine returns freed memory to its host every 2 s, which can stall its disk for 100 ms."""
+        for _ in machine.during(60):
+            if self.options.is_smoke or machine.fsync_loop(self.directory, 2.5, 0.005)["p99 ms"] < 10:
+                break
 
     def alternate(self, sides: Sequence[T], rounds: int) -> Iterator[T]:
         """Each round begins with the next side."""

@@ -65,9 +65,10 @@ class Target:
         command = self.command(f"bench {words} --json=-") + [f"--broker-pid={pid}" for pid in self.pids]
         return json.loads(machine.output(*command, allow_failure=allow_failure))
 
-    def create(self, topic: str, partitions: int, config: dict[str, Any] | None = None) -> None:
+    def create(self, topic: str, partitions: int, config: dict[str, Any] | None = None, replicas: int = 0) -> None:
         config = {"file.delete.delay.ms": 0} | (config or {}) | self.side.topic_config
         options = [f"--config={name}={value}" for name, value in config.items()]
+        options += [f"--replication-factor={replicas}"] if replicas else []
         machine.output(*self.command(f"topic create {topic} --partitions={partitions}"), *options)
         time.sleep(1 if self.side.is_kafka else 0)  # Kafka responds before its brokers know the topic.
         if self.cluster and len(self.cluster.servers) > 1:
@@ -81,10 +82,10 @@ class Target:
         return not any(response["topics"][0]["errorCode"] for response in responses)
 
     @contextmanager
-    def topic(self, partitions: int, config: dict[str, Any] | None = None) -> Iterator[str]:
+    def topic(self, partitions: int, config: dict[str, Any] | None = None, replicas: int = 0) -> Iterator[str]:
         """A temporary topic that has some small records, because a pipelining producer can stall on a new Kafka log."""
         name = f"load-{time.time_ns()}"
-        self.create(name, partitions, config)
+        self.create(name, partitions, config, replicas)
         try:
             self.bench(f"produce --topic={name} --like-client --in-flight=1 --keys=1000000 --record-size=8 "
                        f"--records={12 * partitions} --drain=2m")  # Kafka may still be creating the logs.

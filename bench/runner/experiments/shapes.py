@@ -76,19 +76,27 @@ def warm_clusters(run: Run, brokers: int, seconds: float | None = None) -> list[
 
 @contextmanager
 def draining(run: Run, target: Target, mebibytes: int) -> Iterator[list[float]]:
-    """Reads a backlog from the disk repeatedly during the block. The list has each pass's MB/s."""
-    def drain() -> None:
+    """Reads a backlog from the disk during the block, again if it is too small. The list has each pass's MB/s."""
+    def evict() -> None:
         if not (segments := target.segments(topic)):
             raise RuntimeError(f"{target.name} has no segments of {topic} to evict from the page cache")
         for path in segments:
             with path.open("rb") as file:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def drain() -> None:
+        if rates:
+            run.table.note("draining", target.name, "the backlog ran out, and was evicted again during the run")
+            evict()
         rates.append(target.bench(f"consume --topic={topic}")["mbPerSecond"])
 
     rates: list[float] = []
-    with target.topic(12) as topic:
-        target.bench(f"produce --topic={topic} --like-client --record-size=1KiB --records={mebibytes * 1024}")
+    with target.topic(12, {"min.insync.replicas": 1}, replicas=1) as topic:
+        target.bench(f"produce --topic={topic} --batch-bytes=512KiB --in-flight=1 --producers=4 --record-size=1KiB "
+                     f"--records={mebibytes * 1024}")
         run.settle()
+        evict()
+        run.await_quiet_disk()
         with machine.repeating(drain):
             yield rates
 
@@ -106,6 +114,8 @@ def retention_figures(target: Target, topic: str, series: dict[str, list[float]]
 def run_shape(run: Run, target: Target, shape: Shape, backlog_mib: int, disk_rate: float = 0) -> None:
     details = [*DETAILS, *TAIL, "MB/s" if shape.rate else "p99 ms"]
     with run.attempt(shape.name, target.name), target.topic(shape.partitions, shape.config) as topic:
+        if shape.rate:
+            run.await_quiet_disk()
         figures, saved = measure(run, target, shape, topic, shape.name)
         if shape.name == "retention":
             figures |= retention_figures(target, topic, saved["result"]["series"])
@@ -116,7 +126,8 @@ def run_shape(run: Run, target: Target, shape: Shape, backlog_mib: int, disk_rat
         if shape.name == "backlog":
             with draining(run, target, backlog_mib) as rates:
                 busy, saved = measure(run, target, shape, topic, "draining")
-            busy["drain MB/s"] = median(rates[:-1] or rates)  # The last pass outlasts the producers.
+            # The consumer's own rate includes the time after the producers have ended.
+            busy["drain MB/s"] = busy.get("disk read MB/s") or median(rates)
             if "p99 ms" in busy and "p99 ms" in figures:
                 busy["p99 / p99 without"] = busy["p99 ms"] / figures["p99 ms"]
             run.table.add("draining", busy | bare, target.name, details, saved | {"side": f"{target.name}, draining"})
@@ -131,7 +142,7 @@ def bench_disk(run: Run, duration: str) -> Result:
 @experiment(23, {"shapes": ["quiet"], "duration": "200ms", "warmup": "0s", "disk_duration": "1ms"}, shapes=SHAPES)
 def shapes(run: Run, shapes: Sequence[str] = SHAPES[:6], brokers: int = 3, rounds: int = 3, duration: str = "",
            warmup: str = "", cluster_warmup: float | None = None, disk_duration: str = "200ms",
-           backlog_mib: int = 1024) -> None:
+           backlog_mib: int = 8192) -> None:
     """Production workloads with 1 KiB records and a replica on every broker.
     Disk bytes are those that any process wrote to the device, per byte of each replica. Peak memory is one broker's.
     """
@@ -145,9 +156,9 @@ def shapes(run: Run, shapes: Sequence[str] = SHAPES[:6], brokers: int = 3, round
 
 
 @experiment(10, {"brokers": 1, "backlog_mib": 1, "duration": "200ms"})
-def backlog(run: Run, brokers: int = 3, rounds: int = 3, duration: str = "12s", backlog_mib: int = 1024) -> None:
+def backlog(run: Run, brokers: int = 3, rounds: int = 3, duration: str = "12s", backlog_mib: int = 8192) -> None:
     """Producers at 20 MB/s, alone and while a consumer drains a backlog.
-    The backlog is evicted from the page cache before each pass.
+    The backlog has one replica, and is evicted from the page cache beforehand.
     """
     for target in run.alternate(warm_clusters(run, brokers), rounds):
         run_shape(run, target, Shape("backlog", duration, run.pick("", "0s")), backlog_mib)
@@ -166,6 +177,7 @@ def sustained(run: Run, shapes: Sequence[str] = FIXED_RATE, brokers: int = 3, ro
         shape = Shape(name, f"{seconds * 1000:.0f}ms", run.pick("", "0s"))
         for target in run.alternate(targets, rounds):
             with run.attempt(name, target.name), target.topic(shape.partitions, config) as topic:
+                run.await_quiet_disk()
                 figures, saved = measure(run, target, shape, topic, name)
                 if all(any(int(path.stem) == 0 for path in directory.glob("*.log"))
                        for directory in {segment.parent for segment in target.segments(topic)}):
