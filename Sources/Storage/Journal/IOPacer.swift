@@ -9,11 +9,16 @@ package struct IOPacer: Sendable {
     private static let pauseFactorMax: Int64 = 3
     private static let pauseMaxMs: Int64 = 50
     private static let idleAfterMs: Int64 = 1000
+    /// The load or the device may have changed since.
+    private static let baselineLifeMs: Int64 = 600_000
     private static let readCreditMax: Int = 8 << 20
 
     /// Moving averages of the journal's writes.
     private var quietNanoseconds: Int64?
     private var contendedNanoseconds: Int64?
+    /// `quietNanoseconds` when the current series of steps began. Readahead, and other directories on the same device,
+    /// also slow the writes between its steps.
+    private var baseline: (nanoseconds: Int64, expiry: Instant)?
     private var activeUntil: Instant = Instant(nanoseconds: .min)
     /// Writes that begin earlier overlap a step.
     private var contendedUntil: Instant = Instant(nanoseconds: .min)
@@ -61,6 +66,9 @@ package struct IOPacer: Sendable {
 
     /// A step may be dropped without `stepEnded`, as when its connection closes.
     package mutating func stepBegan(at now: Instant) {
+        if contendedUntil < now.adding(milliseconds: -Self.idleAfterMs) || baseline?.expiry ?? now <= now {
+            baseline = quietNanoseconds.map { ($0, now.adding(milliseconds: Self.baselineLifeMs)) }
+        }
         contendedUntil = now.adding(milliseconds: Self.idleAfterMs)
     }
 
@@ -83,7 +91,8 @@ package struct IOPacer: Sendable {
         guard let contendedNanoseconds else { return 0 }
         // Only a pause can show how fast the journal is alone.
         guard let quietNanoseconds else { return 100 }
+        let alone = min(quietNanoseconds, baseline?.nanoseconds ?? .max)
         return min(
-            max(0, 4 * (100 * contendedNanoseconds / quietNanoseconds - 125)), 100 * Self.pauseFactorMax)
+            max(0, 4 * (100 * contendedNanoseconds / alone - 125)), 100 * Self.pauseFactorMax)
     }
 }

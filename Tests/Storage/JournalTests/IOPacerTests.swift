@@ -50,6 +50,20 @@ struct IOPacerTests {
         #expect((0..<20).map { _ in device.step(slowdown: 1) }.last == 0)
     }
 
+    @Test func `pauses continue if the writes between the steps are slow too`() {
+        var device = Device(slowdown: 1)
+        device.write(forMs: 2000)
+        device.step(slowdown: 4)
+        for _ in 0..<50 {
+            device.step(slowdown: 4)
+            device.write(forMs: 400, eachMs: 4)
+        }
+        #expect(device.step(slowdown: 4) == 24)
+        // The device is as slow without any steps.
+        device.write(forMs: 2000, eachMs: 4)
+        #expect(device.step(slowdown: 4) == 0)
+    }
+
     @Test func `nothing waits for an idle journal`() {
         var device = Device(slowdown: 4)
         let later = device.now.adding(milliseconds: 1000)

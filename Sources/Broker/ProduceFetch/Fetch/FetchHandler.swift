@@ -152,7 +152,7 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
     func resume(_ wait: FetchWait) {
         if wait.isComplete || wait.isLookingUp { return }
         authorizer?.refresh(wait)
-        (wait.inlineBytesLeft, wait.isCold) = (FetchWork.sliceBytes, false)
+        wait.inlineBytesLeft = FetchWork.sliceBytes
         let found = wait.set.follower.map { followers.collect(for: $0, wait) } ?? consumers.collect(wait)
         if !found.remote.isEmpty { forwarder.forward(found, of: wait) { [unowned self] in resume(wait) } }
         if !found.lookUps.isEmpty { return lookUp(found, for: wait) }

@@ -39,8 +39,6 @@ final class FetchWait: DelayedRequest {
     var verified: [Int: LogSlice] = [:]
     /// How many more bytes the current pass may verify. The rest is left to a `FetchWork`.
     var inlineBytesLeft: Int = 0
-    /// The current pass has missed the page cache. Further attempts would start readahead that nothing paces.
-    var isCold: Bool = false
     var forwarded: ForwardedFetch = ForwardedFetch()
     var remote: RemoteFetch = RemoteFetch()
     private unowned let handler: FetchHandler
@@ -73,6 +71,11 @@ final class FetchWait: DelayedRequest {
         isHurried = true
         handler.resume(self)
     }
+
+    /// The connection has missed the page cache lately. Attempts on the loop would start readahead that nothing paces.
+    func isCold(at now: Instant) -> Bool { now < connection.client.readsColdUntil }
+
+    func noteCacheMiss(at now: Instant) { connection.client.readsColdUntil = now.adding(milliseconds: 1000) }
 
     /// Call when a pass ends without a response.
     func keepVerified(_ found: FetchFound) {

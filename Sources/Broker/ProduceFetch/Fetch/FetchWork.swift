@@ -47,13 +47,15 @@ final class FetchWork: Work, @unchecked Sendable {
 
     /// Cached records are verified on the loop, a slice in each turn, so that they never queue behind the disk.
     func run(on loop: LoopEnvironment, for wait: FetchWait, completion: @escaping () -> Void) {
-        if wait.isCold {
+        if wait.isCold(at: loop.now) {
             return run(on: loop, in: WorkPlace(maintaining: lookUps.map(\.partition.disk)), for: wait, completion: completion)
         }
         let nextTurn = LoopCallback<Void>(on: loop.id) { [self, unowned loop] in
             if wait.isComplete { return }
             sliceEnd = bytesLeft - Self.sliceBytes
-            repeat { wait.isCold = !lookUpNext(mayWait: false) } while !wait.isCold && hasMoreInSlice
+            repeat {
+                if !lookUpNext(mayWait: false) { wait.noteCacheMiss(at: loop.now) }
+            } while !wait.isCold(at: loop.now) && hasMoreInSlice
             outcomes.count < lookUps.count ? run(on: loop, for: wait, completion: completion) : completion()
         }
         loop.post(nextTurn.mail(()))

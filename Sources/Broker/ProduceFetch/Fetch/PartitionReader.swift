@@ -101,7 +101,9 @@ final class PartitionReader {
     }
 
     private func runInline(_ lookUp: LogLookUp, for wait: FetchWait) -> Result<LogSlice?, LogError> {
-        guard !lookUp.verifiesChecksums || lookUp.verified != nil || wait.inlineBytesLeft > 0 && !wait.isCold
+        guard
+            !lookUp.verifiesChecksums || lookUp.verified != nil
+                || wait.inlineBytesLeft > 0 && !wait.isCold(at: loop.now)
         else {
             return .failure(.disk(DiskError(.wouldWait, "read", "")))
         }
@@ -111,7 +113,7 @@ final class PartitionReader {
                 wait.inlineBytesLeft -= max(0, slice.byteCount - (lookUp.verified?.byteCount ?? 0))
             }
         } else if outcome.wouldWait {
-            wait.isCold = true
+            wait.noteCacheMiss(at: loop.now)
         }
         return outcome
     }

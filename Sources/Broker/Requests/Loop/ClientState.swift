@@ -19,6 +19,8 @@ package final class ClientState {
     /// Replaced when the sender authenticates or identifies itself.
     package var origin: RequestOrigin
     package var delayedRequest: (any DelayedRequest)?
+    /// Until then, its fetches of a backlog count as disk reads. Readahead makes most of those look like cache hits.
+    package var readsColdUntil: Instant = Instant(nanoseconds: .min)
     /// A connection that has any stays on its loop.
     package var resources: [any ConnectionResource] = [] { didSet { affinity.pin() } }
     /// Saves a lookup, because a producer usually stays with its topic.
