@@ -1,28 +1,6 @@
 import Metadata
 package import Vocabulary
 
-/// What a follower says of itself with each fetch.
-package struct FollowerReport: Equatable, Sendable {
-    /// It has every record below.
-    package var end: Offset
-    /// And these on stable storage.
-    package var durable: Offset
-    /// Where its log begins.
-    package var start: Offset
-    /// Of its process (KIP-903); -1: not told.
-    package var brokerEpoch: Int64
-    /// Its broker is neither fenced nor shutting down.
-    package var isBrokerActive: Bool
-
-    package init(end: Offset, durable: Offset, start: Offset = 0, brokerEpoch: Int64 = -1, isBrokerActive: Bool = true) {
-        self.end = end
-        self.durable = durable
-        self.start = start
-        self.brokerEpoch = brokerEpoch
-        self.isBrokerActive = isBrokerActive
-    }
-}
-
 /// A member of the ISR that a leader proposes, and which process it saw catching up.
 package struct InSyncReplica: Equatable, Sendable {
     package let broker: BrokerID
@@ -342,7 +320,7 @@ package struct LeaderReplica: Sendable {
     }
 
     private func position(of follower: Follower) -> Offset {
-        writeCaching || Canary.countsUnsyncedFollowers.isChosen ? follower.report.end : follower.report.durable
+        writeCaching && !follower.report.awaitsFsync || Canary.countsUnsyncedFollowers.isChosen ? follower.report.end : follower.report.durable
     }
 
     private func isLagging(_ follower: Follower) -> Bool { position(of: follower) < endOffset }

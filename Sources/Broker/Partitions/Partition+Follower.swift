@@ -8,6 +8,8 @@ package struct FollowerPosition: Equatable, Sendable {
     package let leaderEpoch: LeaderEpoch
     package var end: Offset
     package let durable: Offset
+    /// See `FollowerReport.awaitsFsync`.
+    package let awaitsFsync: Bool
     package let startOffset: Offset
     /// The leader epoch of the last record.
     package let lastEpoch: LeaderEpoch
@@ -37,7 +39,8 @@ extension Partition {
             if let loop { state.awaitOffset(history.endOffset, by: loop) }
             return FollowerPosition(
                 leader: state.followed, leaderEpoch: state.leaderEpoch, end: history.endOffset,
-                durable: state.durable.value, startOffset: max(reader.startOffset, state.tier.leaderStart),
+                durable: state.durable.value, awaitsFsync: state.awaitsFsync(upTo: history.endOffset),
+                startOffset: max(reader.startOffset, state.tier.leaderStart),
                 lastEpoch: history.latestEpoch ?? .unknown, removals: history.removals,
                 mayNeedCopy: state.membership.mayNeedCopy,
                 needsStartCheck: !state.membership.hasBeenInSync
@@ -52,7 +55,9 @@ extension Partition {
             if let replicated { state.leaderReplicatedOffset = replicated }
             let (end, start) = (reader.endOffset, max(reader.startOffset, state.tier.leaderStart))
             state.awaitOffset(end, by: loop)
-            return FollowerReport(end: end, durable: state.durable.value, start: start)
+            var report = FollowerReport(end: end, durable: state.durable.value, start: start)
+            report.awaitsFsync = state.awaitsFsync(upTo: end)
+            return report
         }
     }
 

@@ -137,8 +137,13 @@ struct ReplicaState: Sendable {
 
     mutating func configure(writeCaching: Bool, inSyncMin: Int) -> LoopMask {
         (self.writeCaching, self.inSyncMin) = (writeCaching, inSyncMin)
-        return step(.configured(writeCaching: writeCaching, inSyncMin: inSyncMin))
+        // A follower reports again, because it may no longer await an fsync.
+        return isFollower
+            ? durableMoved() : step(.configured(writeCaching: writeCaching, inSyncMin: inSyncMin))
     }
+
+    @inline(__always)
+    func awaitsFsync(upTo end: Offset) -> Bool { !writeCaching && durable.value < end }
 
     private func checkInvariants() {
         invariant(

@@ -102,13 +102,17 @@ struct EvidenceElection {
         // A dropped tail does not count, because a power loss can tear the same write on every replica.
         let lostCount = reports.count - electable.count { $0.log.condition != .refilling }
         // With write caching, every replica may have lost its tail to a power failure.
-        if hasAllReports, lostCount <= 1, !isLossKnown || rules.cachesWrites {
-            return winner(best, isUnclean: rules.cachesWrites)
+        let cachesWrites = rules.cachesWrites || reports.contains { $0.log.condition == .lostCache }
+        if hasAllReports, lostCount <= 1, !isLossKnown || cachesWrites {
+            return winner(best, isUnclean: cachesWrites)
         }
         // No replica can have more than the last leader had (KIP-966). But it is no candidate, so it may have lost cached
         // writes, whatever `write.caching` is now.
+        let witnessCount = electable.count {
+            $0.log.condition != .refilling && !(state.isUnfilled($0.broker) && $0.log.epochs.isEmpty)
+        }
         let isLastLeaderBack =
-            !isCandidateAbsent && (hasAllReports || reports.count > 1)
+            !isCandidateAbsent && (hasAllReports || witnessCount > 1)
             && electable.contains { $0.broker == state.lastKnownLeader }
         guard rules.allowsUnclean || isLastLeaderBack else { return nil }
         return hasAllReports || best.hasWaited || rules.allowsEmptied ? winner(best, isUnclean: true) : nil
@@ -145,7 +149,8 @@ struct EvidenceElection {
     // MARK: - Comparing logs
 
     private func isCandidate(_ id: BrokerID) -> Bool {
-        state.isr.contains(id) || state.eligibleLeaders.contains(id)
+        (state.isr.contains(id) || state.eligibleLeaders.contains(id))
+            && !reports.contains { $0.broker == id && $0.log.condition == .lostCache }
     }
 
     private func mostComplete(_ entries: [Entry]) -> Entry? {

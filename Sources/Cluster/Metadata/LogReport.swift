@@ -15,6 +15,8 @@ package struct LogReport: Equatable, Sendable {
         case refilling
         /// Like `restarted`, and recovery has dropped a tail that may be a torn write or damage. Needs `retainedPoints`.
         case droppedTail
+        /// Like `restarted`, after a crash with `write.caching`, which may be off by now. Needs `cachingReports`.
+        case lostCache
     }
 
     package struct EpochEnd: Equatable, Sendable {

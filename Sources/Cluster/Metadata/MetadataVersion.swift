@@ -34,8 +34,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case replicationStreams = 14
     /// The balancer's intents, moves and load reports. A running broker can advance its storage epoch.
     case balancing = 15
+    /// Replicas tell their leader and the controller whether they cache writes.
+    case cachingReports = 16
 
-    package static let latest: MetadataVersion = .balancing
+    package static let latest: MetadataVersion = .cachingReports
     package static let feature: String = "metadata.version"
 
     /// A reset of the bucket records a `Reupload` for each replicated partition.

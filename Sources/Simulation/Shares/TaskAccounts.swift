@@ -16,7 +16,7 @@ struct TaskAccounts {
         if Self.mayBeWithheld(log[offset], under: rules) { return coverage.count(.abortedSkipped) }
         if generation.mayHaveFinished(offset) { return }
         let history = generation.history(of: offset, under: rules)
-        let mayBeRemoved = log.mayBeSkipped(at: offset)
+        let mayBeRemoved = Self.mayHaveLeft(offset, log)
         // A reset forgets pending dead letters, and cannot deliver a record again that has left the log.
         if generation.mayRestart(offset), mayBeRemoved { return }
         if rules.allows(.dropped) {
@@ -35,6 +35,11 @@ struct TaskAccounts {
         if !log.mayBeCompacted(offset) { untraced.append(offset) }
     }
 
+    /// A group expires its tasks before retention deletes them, and `retention.ms` may be raised in between.
+    private static func mayHaveLeft(_ offset: Int64, _ log: RecordLedger) -> Bool {
+        log.mayBeSkipped(at: offset) || log.loss.hasRetentionChanged && log.mayBeDeleted(offset)
+    }
+
     /// Adds a task before the offset of a reset.
     /// - Parameter mayBeDropped: the group's start offset had not passed the task when a reset skipped it.
     mutating func addSkipped(
@@ -47,7 +52,7 @@ struct TaskAccounts {
             return
         }
         if mayBeDropped { return changeCoverage.count(.droppedByReset) }
-        guard rules.allows(.dropped) || log.mayBeSkipped(at: offset) else {
+        guard rules.allows(.dropped) || Self.mayHaveLeft(offset, log) else {
             throw Violation(
                 "no task is lost",
                 "the start offset passed offset \(offset) without an accept or a dead letter")

@@ -9,6 +9,7 @@ struct PermittedLoss {
     private var trims: [(offset: Int64, sentAtMs: Int64, isConfirmed: Bool)] = []
     /// The shortest that the topic has had.
     private var retentionMs: Int64?
+    private(set) var hasRetentionChanged: Bool = false
     /// It can remove any record. The audit checks how many bytes are left.
     var hasSizeLimit: Bool
 
@@ -22,7 +23,10 @@ struct PermittedLoss {
     var start: Int64 { max(requestedStart, givenUpEnd) }
     var isPossible: Bool { hasSizeLimit || retentionMs != nil || start > 0 }
 
-    mutating func willRetain(forMs ms: Int64) { retentionMs = min(retentionMs ?? ms, ms) }
+    mutating func willRetain(forMs ms: Int64) {
+        if retentionMs ?? ms != ms { hasRetentionChanged = true }
+        retentionMs = min(retentionMs ?? ms, ms)
+    }
 
     mutating func willTrim(before offset: Int64, atMs time: Int64) {
         requestedStart = max(requestedStart, offset)

@@ -5,8 +5,9 @@ package import Vocabulary
 package enum CachingMarkers {
     private static let prefix: String = ".caches-writes."
 
-    static func topic(ofFile name: String) -> TopicID? {
-        name.hasPrefix(prefix) ? TopicID(String(name.dropFirst(prefix.count))) : nil
+    static func topic(of entry: DirectoryEntry) -> TopicID? {
+        !entry.isDirectory && entry.name.hasPrefix(prefix)
+            ? TopicID(String(entry.name.dropFirst(prefix.count))) : nil
     }
 
     /// Creates or removes each topic's marker. It blocks, and can be repeated after a failure.

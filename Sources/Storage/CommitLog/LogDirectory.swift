@@ -72,7 +72,7 @@ package final class LogDirectory: Sendable {
         storageEpoch = epochFile?.epoch
         isCopy = epochFile?.isCopy(on: disk) ?? false
         findings = Mutex((warnings, entries.contains { $0.name == MarkerFile.unreportedLoss.name }))
-        cachingTopics = Set(entries.compactMap { $0.isDirectory ? nil : CachingMarkers.topic(ofFile: $0.name) })
+        cachingTopics = Set(entries.compactMap(CachingMarkers.topic))
         self.checkpoints = checkpoints
     }
 
@@ -213,5 +213,6 @@ package final class LogDirectory: Sendable {
         try disk.replaceWhole(
             Self.cleanMarker, Array(#"{"version":0,"brokerEpoch":-1}"#.utf8), directory: "")
         if disk.exists(CheckpointJournal.fileName) { try disk.remove(CheckpointJournal.fileName) }
+        for entry in try disk.list("") where CachingMarkers.topic(of: entry) != nil { try disk.remove(entry.name) }
     }
 }

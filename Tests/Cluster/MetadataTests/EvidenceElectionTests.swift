@@ -28,6 +28,19 @@ struct EvidenceElectionTests {
         #expect(try cluster.partition("t").uncleanEpoch == nil)
     }
 
+    @Test func `replicas that lost cached writes elect the best, although the topic no longer caches`() throws
+    {
+        var cluster = try outage(inSyncMin: 1)
+        try cluster.restart(3)
+        for atMs: Int64 in [0, 5000] {
+            #expect(try cluster.report(3, [0: 50], committed: 90, .lostCache, atMs: atMs) == .none)
+        }
+        try cluster.restart(1, 2)
+        try cluster.report(2, [0: 70], .lostCache)
+        #expect(try cluster.report(1, [0: 60], .lostCache) == 2)
+        #expect(try cluster.partition("t").uncleanEpoch != nil)
+    }
+
     @Test func `a single restarted candidate waits for absent replicas, but not for ever`() throws {
         var cluster = try outage()
         try cluster.restart(3)

@@ -19,6 +19,7 @@ struct LogReporter {
         /// Nothing of the log is left.
         var isTotal: Bool
         var hasDroppedTail: Bool = false
+        var hadCachedWrites: Bool = false
     }
 
     private let broker: BrokerID
@@ -64,6 +65,10 @@ struct LogReporter {
 
     mutating func noteLoss(of key: TopicIDPartition, highWatermark: Offset, isTotal: Bool) {
         losses[key] = Loss(highWatermark: highWatermark, isTotal: isTotal)
+    }
+
+    mutating func noteCachedWrites(of key: TopicIDPartition) {
+        losses[key, default: Loss(highWatermark: 0, isTotal: false)].hadCachedWrites = true
     }
 
     /// The log has not been in the ISR since this or an earlier run of the broker saved it, or its tail.
@@ -126,6 +131,9 @@ struct LogReporter {
                     if losses[key]?.hasDroppedTail == true {
                         report.condition =
                             image.metadataVersion >= .retainedPoints ? .droppedTail : .refilling
+                    }
+                    if losses[key]?.hadCachedWrites == true, image.metadataVersion >= .cachingReports {
+                        report.condition = .lostCache
                     }
                     if losses[key]?.isTotal == true { report.condition = .refilling }
                 }

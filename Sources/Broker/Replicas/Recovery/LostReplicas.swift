@@ -77,23 +77,18 @@ package final class LostReplicas: LoopService {
         guard job.isHere, !job.isSoleCopy, let index = job.directory else { return nil }
         let restarting = UnsoundReplica(key: job.key, directory: loop.directories[index].disk.directoryID)
         // A corrupt journal may have held acknowledged records that are in no segment.
-        // So may the page cache, if `write.caching` was on at the crash. The controller knows only the current value.
+        // So may the page cache. The controller knows of the crash, but only of a topic's current `write.caching`.
         let isSuspect =
             job.isRolledBack || loop.directories[index].directory?.hasUnreportedLoss == true
-            || job.recovery.cachesWrites && !job.config.writeCaching
+            || hadCachedWrites(job, in: index) && (!job.config.writeCaching || loop.configs.wantsWriteCaching)
         switch outcome {
         case .vanished:
             return UnsoundReplica(key: job.key, directory: restarting.directory, hasVanished: true)
         case .closed: return isSuspect ? restarting : nil
         case .log(let log, _):
-            if job.isRolledBack { return restarting }
-            // With write caching, a power loss shortens all replicas. The controller knows of the unclean shutdown.
-            // It may not know that this broker caches by default.
-            if job.config.writeCaching, !isSuspect {
-                return loop.configs.wantsWriteCaching && loop.directories[index].directory?.wasClean == false
-                    ? restarting : nil
-            }
-            return log.endOffset < job.highWatermark ?? 0 || isSuspect ? restarting : nil
+            // With write caching, a power loss shortens all replicas.
+            return isSuspect || !job.config.writeCaching && log.endOffset < job.highWatermark ?? 0
+                ? restarting : nil
         // The log is opened again when the shortage ends.
         case .failed(.disk(let error)) where error.isResourceShortage: return isSuspect ? restarting : nil
         // A leftover of an earlier topic with this name is replaced by a new log.
@@ -101,6 +96,10 @@ package final class LostReplicas: LoopService {
             return job.wasInPlace && job.isCheckpointIdentified || isSuspect ? restarting : nil
         case .failed, nil: return UnsoundReplica(key: job.key, directory: nil)
         }
+    }
+
+    private func hadCachedWrites(_ job: LogOpenJob, in index: Int) -> Bool {
+        job.recovery.cachesWrites && loop.directories[index].directory?.wasClean == false
     }
 
     func logOpened(_ job: LogOpenJob, _ outcome: OpenedLog?) {
@@ -121,6 +120,7 @@ package final class LostReplicas: LoopService {
         if flaw != nil || isTotal {
             reporter.noteLoss(of: job.key, highWatermark: job.highWatermark ?? 0, isTotal: isTotal)
         }
+        if hadCachedWrites(job, in: index) { reporter.noteCachedWrites(of: job.key) }
     }
 
     func noteMissingDirectory(of key: TopicIDPartition) { withoutDirectory.insert(key) }

@@ -181,7 +181,8 @@ final class LeaderSession {
 
     /// What is to be sent now, and its number; nil when there is nothing, or enough is under way.
     func nextRequest(
-        by replica: BrokerID, epoch replicaEpoch: Int64, loop: LoopID, now: Instant = .init(nanoseconds: 0), streams: (Partition) -> Bool = { _ in false }
+        by replica: BrokerID, epoch replicaEpoch: Int64, loop: LoopID, now: Instant = .init(nanoseconds: 0), reportsCaching: Bool = true,
+        streams: (Partition) -> Bool = { _ in false }
     ) -> (call: ReplicaFetchCall, number: Int)? {
         // The leader counts on this very process: all is told anew.
         if replicaEpoch != self.replicaEpoch { begin() }
@@ -198,7 +199,7 @@ final class LeaderSession {
         lastRequest += 1
         let keys = named.sorted()
         named = []
-        let entries = keys.compactMap { entry(of: $0, loop, streams) }
+        let entries = keys.compactMap { entry(of: $0, loop, reportsCaching, streams) }
         if epoch == 0, entries.isEmpty { return nil }
         var limits = limits
         limits.bytesMax = min(limits.bytesMax, Int32(window.bytes))
@@ -215,7 +216,7 @@ final class LeaderSession {
         return (call, lastRequest)
     }
 
-    private func entry(of key: TopicIDPartition, _ loop: LoopID, _ streams: (Partition) -> Bool) -> ReplicaFetchCall.Entry? {
+    private func entry(of key: TopicIDPartition, _ loop: LoopID, _ reportsCaching: Bool, _ streams: (Partition) -> Bool) -> ReplicaFetchCall.Entry? {
         guard var copy = copies[key] else { return nil }
         copy.isNamed = false
         defer { copies[key] = copy }
@@ -239,7 +240,8 @@ final class LeaderSession {
         let stream: FetchContinuation? = copy.stream == .running ? .progress : copy.stream == .requested && copy.isOffsetDue ? .start : nil
         return ReplicaFetchCall.Entry(
             partition: key, leaderEpoch: position.leaderEpoch, fetchOffset: copy.isOffsetDue || stream != nil ? position.fetchOffset : nil,
-            lastFetchedEpoch: position.lastEpoch, startOffset: position.reportedStart, durable: position.durable,
+            lastFetchedEpoch: position.lastEpoch, startOffset: position.reportedStart,
+            durable: FollowerReport.encode(durable: position.durable, awaitsFsync: reportsCaching && position.awaitsFsync),
             isSuspect: copy.isSuspect, stream: stream)
     }
 

@@ -92,7 +92,8 @@ package final class ReplicaFetcher: PartitionObserver {
         for session in assignments.takeQueued() {
             session.isQueued = false
             while let (call, number) = session.nextRequest(
-                by: loop.nodeID, epoch: epoch, loop: loop.id, now: loop.now, streams: mayPipeline)
+                by: loop.nodeID, epoch: epoch, loop: loop.id, now: loop.now,
+                reportsCaching: loop.metadataVersion >= .cachingReports, streams: mayPipeline)
             {
                 requestedPartitions += call.entries.count
                 let purpose: PeerPurpose = session.catchesUp ? .catchUp : .replication

@@ -1,4 +1,5 @@
 import BrokerRuntime
+import Metadata
 import Partitions
 import Requests
 import Vocabulary
@@ -58,9 +59,9 @@ final class FollowerStream: FrameReceiver {
         invariant(!isClosed && !contains(partition), "\(partition.id) cannot join this stream")
         let slot = freeSlots.popLast() ?? StreamSlot(index: Int32(members.count))
         if slot.index == members.count { members.append(nil) }
-        let member = Member(
-            partition, slot, terms,
-            FollowerReport(end: position.end, durable: position.durable, start: position.startOffset))
+        var report = FollowerReport(end: position.end, durable: position.durable, start: position.startOffset)
+        report.awaitsFsync = position.awaitsFsync && loop.metadataVersion >= .cachingReports
+        let member = Member(partition, slot, terms, report)
         (members[Int(slot.index)], byPartition[ObjectKey(partition)], idleTicks) = (member, member, 0)
         send(
             FollowerFrame(
@@ -173,7 +174,9 @@ final class FollowerStream: FrameReceiver {
             return true
         }
         if Canary.acknowledgesUnsyncedStream.isChosen { report.durable = report.end }
-        if always || report.durable != member.acknowledged.durable
+        if report.awaitsFsync, loop.metadataVersion < .cachingReports { report.awaitsFsync = false }
+        if always || member.acknowledged.awaitsFsync && !report.awaitsFsync
+            || report.durable != member.acknowledged.durable
             || report.start != member.acknowledged.start
         {
             member.acknowledged = report

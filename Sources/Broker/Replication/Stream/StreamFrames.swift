@@ -73,7 +73,8 @@ struct FollowerFrame {
         writeInt32(slot.generation, out, &at)
         writeInt64(receivedBytes, out, &at)
         writeInt64(report.end.value, out, &at)
-        writeInt64(report.durable.value, out, &at)
+        writeInt64(
+            FollowerReport.encode(durable: report.durable, awaitsFsync: report.awaitsFsync).value, out, &at)
         writeInt64(report.start.value, out, &at)
         guard let join else { return }
         writeUUID(join.partition.topic, out, &at)

@@ -86,6 +86,14 @@ struct LeaderReplicaTests {
         #expect(leader.step(.synced(upTo: 12)) == [])
     }
 
+    @Test func `a caching leader waits for the fsync of a follower that does not cache`() {
+        var leader = leader(isr: [2], writeCaching: true)
+        #expect(leader.step(.appended(endOffset: 20)) == [])
+        let flagged = FollowerReport.encode(durable: 15, awaitsFsync: true)
+        #expect(leader.step(report(20, durable: flagged, by: 2)) == [.advanceHighWatermark(to: 15)])
+        #expect(leader.step(report(20, durable: 15, by: 2)) == [.advanceHighWatermark(to: 20)])
+    }
+
     @Test func `switching write caching on commits what waited for the disk`() {
         var leader = LeaderReplica(endOffset: 10, durableOffset: 4, highWatermark: 4, writeCaching: false)
         #expect(leader.step(.configured(writeCaching: true, inSyncMin: 1)) == [.advanceHighWatermark(to: 10)])
