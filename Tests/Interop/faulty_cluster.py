@@ -79,19 +79,24 @@ def unavailable_reason() -> str | None:
     return netns.is_possible() or (None if shutil.which("cc") else "no C compiler for the fault library")
 
 
+def preload_faults(directory: Path, servers: list[NeedletailServer]) -> None:
+    library = directory / "faults.so"
+    command = ["cc", "-shared", "-fPIC", "-o", str(library), "-x", "c", "-", "-ldl"]
+    subprocess.run(command, input=FAULT_LIBRARY, text=True, check=True)
+    for server in servers:
+        (server.directory / "faults").write_bytes(bytes(20))
+        server.prefix = [*server.prefix, "env", f"LD_PRELOAD={library}", f"FAULT_FILE={server.directory / 'faults'}"]
+
+
 class FaultyCluster(Cluster):
     def __init__(self, directory: Path, properties: dict[str, Any] | None = None) -> None:
         super().__init__(directory, 3, properties)
-        library = directory / "faults.so"
-        command = ["cc", "-shared", "-fPIC", "-o", str(library), "-x", "c", "-", "-ldl"]
-        subprocess.run(command, input=FAULT_LIBRARY, text=True, check=True)
         self._network = netns.Hosts(3)
         self._cleanup = ExitStack()
         self._cleanup.callback(self._network.close)
         for server, address, prefix in zip(self.servers, self._network.addresses, self._network.prefixes, strict=True):
-            (server.directory / "faults").write_bytes(bytes(20))
-            server.host = address
-            server.prefix = [*prefix, "env", f"LD_PRELOAD={library}", f"FAULT_FILE={server.directory / 'faults'}"]
+            server.host, server.prefix = address, prefix
+        preload_faults(directory, self.servers)
         self.change_ports()
 
     def close(self) -> None:

@@ -1,0 +1,102 @@
+"""`write.caching` changes while brokers stall, crash or lose power. Node 1 is the controller."""
+
+import struct
+import time
+from contextlib import closing
+
+import pytest
+
+from broker import eventually, needletail
+from cluster import SHORT_WAITS
+from faulty_cluster import FaultyCluster, preload_faults
+from split_cluster import SplitCluster
+from wire import PRODUCE, Connection, batch, produce_body
+
+CACHING = {"write.caching": "true"}
+CHECKPOINT_MS = "replica.high.watermark.checkpoint.interval.ms"
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    # A checkpoint of the high watermark would reveal a loss.
+    properties = SHORT_WAITS | {"leader.election.wait.ms": 1000, CHECKPOINT_MS: 600_000, "min.insync.replicas": 1}
+    with closing(SplitCluster(tmp_path, 1, 3, properties)) as created:
+        yield created
+
+
+def begin(cluster, config):
+    cluster.start().create("t", [[2, 3]], config)
+    cluster.wait_in_sync()
+    cluster.write("t", {0: [b"value"]})
+
+
+def switch(server, value):
+    done = needletail("topic", "alter", "t", f"--config=write.caching={value}", "--bootstrap", server.bootstrap)
+    assert done.returncode == 0, done.stderr
+
+
+def markers(server):
+    return list(server.log_dirs[0].glob(".caches-writes.*"))
+
+
+def lose_page_cache(server):
+    min(server.partition_directory("t").glob("*.log")).write_bytes(b"")
+
+
+@pytest.mark.parametrize("change", ["off-before-restart", "off-after-restart", "off-in-files", "empty-replica"])
+def test_a_leader_that_lost_power_is_not_elected_alone(cluster, change):
+    first, second, third = cluster.brokers
+    for server in cluster.brokers if change == "off-in-files" else ():
+        server.properties |= CACHING
+    begin(cluster, None if change == "off-in-files" else CACHING)
+    eventually(lambda: markers(first))
+    second.kill()
+    eventually(lambda: cluster.topics()["t"][0].isrs == [2], 60)
+    first.kill()
+    lose_page_cache(first)
+    first.properties["write.caching"] = second.properties["write.caching"] = "false"
+    if change == "off-before-restart":
+        switch(third, "false")
+    first.start(60)
+    if change == "off-after-restart":
+        switch(third, "false")
+    if change == "empty-replica":
+        cluster.tool("topic", "reassign", "t", "--replicas", "2,3,4")
+    time.sleep(3)  # Longer than the election's wait.
+    second.start(60)
+    cluster.wait_in_sync(90)
+    assert cluster.values("t")[0] == [b"value"]
+    if change == "empty-replica":
+        first.stop()  # It still caches.
+    eventually(lambda: not markers(first), 30)
+
+
+def test_replicas_that_all_lost_power_elect_a_leader(cluster):
+    first, second, third = cluster.brokers
+    first.properties[CHECKPOINT_MS] = 100
+    begin(cluster, CACHING | {"min.insync.replicas": "2"})
+    eventually(lambda: markers(first) and markers(second))
+    time.sleep(1)  # For the checkpoint.
+    cluster.crash(first, second)
+    switch(third, "false")
+    for server in first, second:
+        lose_page_cache(server)
+        server.start(60)
+    cluster.wait_in_sync(90)
+    cluster.write("t", {0: [b"later"]})
+    assert cluster.values("t")[0] == [b"later"]
+
+
+def test_records_in_a_followers_own_memory_are_not_acknowledged(cluster, tmp_path):
+    leader, follower, _ = cluster.brokers
+    preload_faults(tmp_path, [follower])
+    begin(cluster, {"min.insync.replicas": "2"})
+    time.sleep(2)  # The follower's earlier writes must not hang.
+    FaultyCluster._set_fault(follower, fsync_ms=-1, writes_hang=True)
+    switch(leader, "true")
+    eventually(lambda: markers(leader))
+    with Connection(leader.address) as link:
+        response = link.ask(PRODUCE, 7, produce_body("t", 0, batch([b"stalled"]), -1, 400))
+    FaultyCluster._set_fault(follower)
+    assert struct.unpack_from(">ih", response, 11)[1] != 0
+    cluster.write("t", {0: [b"later"]})
