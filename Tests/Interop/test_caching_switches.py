@@ -58,6 +58,10 @@ def test_a_leader_that_lost_power_is_not_elected_alone(cluster, change):
     if change == "off-before-restart":
         switch(third, "false")
     first.start(60)
+    if change == "off-in-files":
+        time.sleep(1.5)  # Neither time nor a clean shutdown may erase the evidence.
+        first.stop()
+        first.start(60)
     if change == "off-after-restart":
         switch(third, "false")
     if change == "empty-replica":

@@ -77,6 +77,12 @@ extension Partition {
         }
     }
 
+    /// Whether an election could rely on this log, although nothing has confirmed it since the broker started.
+    package func isUnconfirmedCandidate(on broker: BrokerID, in image: ClusterImage) -> Bool {
+        image.partitions[key]?.eligibleLeaders.contains(broker) == true
+            && withState { !$0.membership.hasBeenInSync }
+    }
+
     /// The evidence for an election. Nil unless this replica is a follower in `epoch`: before that its log can still grow.
     package func logReport(in epoch: LeaderEpoch) -> LogReport? {
         withReader { state, reader in

@@ -151,16 +151,23 @@ package struct BrokerLifecycle {
         controller.submit(.startBrokerShutdown(own, epoch: loop.brokerEpoch)) { _ in quorum.handedOver() }
     }
 
+    /// Whether the next start must know again that logs in this directory may have lost cached writes.
+    private func mustRememberCrash(in index: Int) -> Bool {
+        guard let topics = loop.directories[index].directory?.cachingTopics, !topics.isEmpty else {
+            return false
+        }
+        return loop.schedule.partitions(in: index).contains {
+            topics.contains($0.topicID) && $0.isUnconfirmedCandidate(on: loop.nodeID, in: loop.image)
+        }
+    }
+
     /// Blocks. A directory gets its clean-shutdown marker only if all its logs were closed.
     package func closeLogs() {
         var closed:
             [(logs: [(partition: TopicPartition, topicID: TopicID, marks: LogMarks)], isClean: Bool)] = []
         for (index, entry) in loop.directories.enumerated() {
             // Logs that were never opened still need the recovery that they needed at the start.
-            // A loss of cached writes must be found again, unless the controller knows of it.
-            let isRecovered =
-                loop.phase == .serving
-                || loop.phase == .fenced && entry.directory?.cachingTopics.isEmpty != false
+            let isRecovered = loop.phase != .registering && !mustRememberCrash(in: index)
             closed.append(([], isRecovered || entry.directory?.wasClean == true))
             let open = loop.schedule.partitions(in: index).compactMap { partition in
                 let (loops, log, idle) = partition.shutDown()

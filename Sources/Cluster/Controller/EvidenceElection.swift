@@ -29,8 +29,13 @@ struct EvidenceElection {
     /// The replicas that have not reported, and those among them whose brokers are registered.
     private let silent: [BrokerID]
     private let expected: [BrokerID]
+    private let starting: Set<BrokerID>
 
-    init(_ state: PartitionState, _ reports: [Entry], _ rules: ElectionRules, in image: ClusterImage) {
+    init(
+        _ state: PartitionState, _ reports: [Entry], starting: Set<BrokerID>, _ rules: ElectionRules,
+        in image: ClusterImage
+    ) {
+        self.starting = starting
         self.state = state
         self.rules = rules
         self.reports = reports
@@ -96,14 +101,17 @@ struct EvidenceElection {
         if silent.contains(where: { isCandidate($0) && isLive($0) }) { return nil }
         let isCandidateAbsent = silent.contains(where: isCandidate)
         let hasAllReports = expected.isEmpty && !isCandidateAbsent
-        let isLossKnown = reports.contains {
-            $0.log.highWatermark > best.log.end && ($0.log.epochs.isEmpty || followsUncleanElection($0.log))
-        }
+        // With write caching, every replica may have lost its tail to a power failure.
+        let isLossKnown =
+            !rules.cachesWrites
+            && reports.contains {
+                $0.log.condition != .lostCache && $0.log.highWatermark > best.log.end
+                    && ($0.log.epochs.isEmpty || followsUncleanElection($0.log))
+            }
         // A dropped tail does not count, because a power loss can tear the same write on every replica.
         let lostCount = reports.count - electable.count { $0.log.condition != .refilling }
-        // With write caching, every replica may have lost its tail to a power failure.
         let cachesWrites = rules.cachesWrites || reports.contains { $0.log.condition == .lostCache }
-        if hasAllReports, lostCount <= 1, !isLossKnown || cachesWrites {
+        if hasAllReports, lostCount <= 1, !isLossKnown {
             return winner(best, isUnclean: cachesWrites)
         }
         // No replica can have more than the last leader had (KIP-966). But it is no candidate, so it may have lost cached
@@ -113,6 +121,7 @@ struct EvidenceElection {
         }
         let isLastLeaderBack =
             !isCandidateAbsent && (hasAllReports || witnessCount > 1)
+            && !silent.contains { starting.contains($0) || isLive($0) }
             && electable.contains { $0.broker == state.lastKnownLeader }
         guard rules.allowsUnclean || isLastLeaderBack else { return nil }
         return hasAllReports || best.hasWaited || rules.allowsEmptied ? winner(best, isUnclean: true) : nil
@@ -173,7 +182,17 @@ struct EvidenceElection {
         let hasProof = hasCommitted(a.log, missingFrom: b.log)
         if hasProof != hasCommitted(b.log, missingFrom: a.log) { return hasProof }
         if !hasProof, isCandidate(a.broker) != isCandidate(b.broker) { return isCandidate(a.broker) }
+        if !hasProof, !isCandidate(a.broker), agreesWithLastLeader(a.log) != agreesWithLastLeader(b.log) {
+            return agreesWithLastLeader(a.log)
+        }
         return a.log.lastEpoch > b.log.lastEpoch
+    }
+
+    /// The last leader may have lost the end of its log, but what diverges from the rest was never committed.
+    private func agreesWithLastLeader(_ log: LogReport) -> Bool {
+        reports.contains {
+            $0.broker == state.lastKnownLeader && log.commonEnd(with: $0.log) == min(log.end, $0.log.end)
+        }
     }
 
     private func hasCommitted(_ log: LogReport, missingFrom other: LogReport) -> Bool {

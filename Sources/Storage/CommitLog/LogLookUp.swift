@@ -22,6 +22,9 @@ package struct LogLookUp: Sendable {
     /// It reads all the records, and not only a few headers.
     package var verifiesChecksums: Bool { wanted.verifies }
 
+    /// Whether an earlier result is still part of the log.
+    package func isCurrent(_ slice: LogSlice) -> Bool { reader.holds(slice, cuts: cuts) }
+
     /// Only a response's first batch may exceed the limit.
     package mutating func enforceLimit() { wanted.minOneBatch = false }
 

@@ -319,6 +319,10 @@ extension LogReader {
         view.withLock { $0.isOpen && $0.cuts == cuts && $0.segment(like: segment) != nil }
     }
 
+    func holds(_ slice: LogSlice, cuts: Int) -> Bool {
+        view.withLock { $0.isOpen && $0.cuts == cuts && !$0.segments.isEmpty && $0.segments[$0.segmentIndex(for: slice.firstOffset)].log == slice.file.id }
+    }
+
     /// Remembers what a look-up found in the segment.
     /// - Returns: false when the log was cut or the segment deleted meanwhile.
     func learn(_ findings: LogLookUp.Findings, in segment: SegmentView, cuts: Int) -> Bool {

@@ -1,3 +1,4 @@
+import CommitLog
 import Messages
 import SimulatedDisk
 import Testing

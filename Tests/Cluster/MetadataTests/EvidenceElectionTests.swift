@@ -41,6 +41,42 @@ struct EvidenceElectionTests {
         #expect(try cluster.partition("t").uncleanEpoch != nil)
     }
 
+    @Test func `one replica's cached writes do not excuse the loss of another's fsynced records`() throws {
+        var cluster = try outage(inSyncMin: 1)
+        try cluster.restart(1, 2, 3)
+        try wipe(3, in: &cluster)
+        try cluster.report(3, [:], committed: 90, .refilling)
+        try cluster.report(1, [0: 50])
+        for atMs: Int64 in [0, 5000] {
+            #expect(try cluster.report(2, [0: 50], .lostCache, atMs: atMs) == .none)
+        }
+    }
+
+    @Test func `without candidates, a deposed leader's newer epoch does not beat the last leader's log`()
+        throws
+    {
+        var cluster = try outage()
+        try cluster.restart(1, 2, 3)
+        try cluster.report(1, [0: 50, 1: 55])
+        try cluster.report(2, [0: 70], .lostCache)
+        #expect(try cluster.report(3, [0: 60], .lostCache) == 2)
+    }
+
+    @Test func `without candidates, an election waits for a broker that is recovering its logs`() throws {
+        var cluster = try outage(inSyncMin: 1)
+        try cluster.restart(1, 3)
+        var slow = Cluster.broker(2, nil, true, false, UInt64(cluster.log.count))
+        slow.features = FeatureRange.served
+        try cluster.run(.registerBroker(slow))
+        try cluster.report(1, [0: 50])
+        for atMs: Int64 in [0, 9000] {
+            #expect(try cluster.report(3, [0: 60], .lostCache, atMs: atMs) == .none)
+        }
+        try cluster.unfence(2)
+        #expect(try cluster.report(3, [0: 60], .lostCache, atMs: 9500) == .none)
+        #expect(try cluster.report(2, [0: 70], .lostCache, atMs: 9500) == 2)
+    }
+
     @Test func `a single restarted candidate waits for absent replicas, but not for ever`() throws {
         var cluster = try outage()
         try cluster.restart(3)

@@ -81,8 +81,10 @@ final class PartitionReader {
             known.wanted.offset == cursor.offset
         {
             outcome = known.outcome
-            // Earlier partitions have used up the room since.
-            if case .success(let slice?) = outcome, slice.byteCount > maxBytes, !minOneBatch {
+            // Earlier partitions have used up the room since, or the segment is gone.
+            if case .success(let slice?) = outcome,
+                slice.byteCount > maxBytes && !minOneBatch || !known.wanted.lookUp.isCurrent(slice)
+            {
                 outcome = .success(nil)
             }
         }

@@ -36,13 +36,19 @@ package final class CachingRecorder {
             for id in loop.directories.flatMap({ $0.directory?.cachingTopics ?? [] }) { note(id) }
         }
         for (id, ends) in syncing where topics[id]?.config.writeCaching != true {
-            guard zip(topics[id]?.partitions ?? [], ends).allSatisfy({ $0?.isDurable(upTo: $1) ?? true })
+            guard zip(topics[id]?.partitions ?? [], ends).allSatisfy(isSettled)
             else { continue }
             syncing[id] = nil
             marked.remove(id)
             enqueue(id, isMarked: false)
         }
         write()
+    }
+
+    private func isSettled(_ partition: Partition?, upTo end: Offset) -> Bool {
+        partition.map {
+            $0.isDurable(upTo: end) && !$0.isUnconfirmedCandidate(on: loop.nodeID, in: loop.image)
+        } ?? true
     }
 
     private func note(_ id: TopicID) {

@@ -77,10 +77,11 @@ package final class LostReplicas: LoopService {
         guard job.isHere, !job.isSoleCopy, let index = job.directory else { return nil }
         let restarting = UnsoundReplica(key: job.key, directory: loop.directories[index].disk.directoryID)
         // A corrupt journal may have held acknowledged records that are in no segment.
-        // So may the page cache. The controller knows of the crash, but only of a topic's current `write.caching`.
+        // So may the page cache. Without `lostCache` reports, the controller knows only a topic's current `write.caching`.
         let isSuspect =
             job.isRolledBack || loop.directories[index].directory?.hasUnreportedLoss == true
-            || hadCachedWrites(job, in: index) && (!job.config.writeCaching || loop.configs.wantsWriteCaching)
+            || loop.image.metadataVersion < .cachingReports && hadCachedWrites(job, in: index)
+                && (!job.config.writeCaching || loop.configs.wantsWriteCaching)
         switch outcome {
         case .vanished:
             return UnsoundReplica(key: job.key, directory: restarting.directory, hasVanished: true)
