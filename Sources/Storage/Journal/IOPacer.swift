@@ -5,8 +5,8 @@ package import Vocabulary
 /// It compares the journal writes that overlap a step with those that do not. The more the steps slow them, the longer
 /// the pause. Since it shares out time and not bytes, it needs no model of the device.
 package struct IOPacer: Sendable {
-    /// A pause is at most this many times the step before it, which leaves background I/O a quarter of the time.
-    private static let pauseFactorMax: Int64 = 3
+    /// A pause is at most this many times the step before it, which leaves background I/O an eighth of the time.
+    private static let pauseFactorMax: Int64 = 7
     private static let pauseMaxMs: Int64 = 50
     private static let idleAfterMs: Int64 = 1000
     /// The load or the device may have changed since.
@@ -93,6 +93,6 @@ package struct IOPacer: Sendable {
         guard let quietNanoseconds else { return 100 }
         let alone = min(quietNanoseconds, baseline?.nanoseconds ?? .max)
         return min(
-            max(0, 4 * (100 * contendedNanoseconds / alone - 125)), 100 * Self.pauseFactorMax)
+            max(0, 10 * (100 * contendedNanoseconds / alone - 125)), 100 * Self.pauseFactorMax)
     }
 }

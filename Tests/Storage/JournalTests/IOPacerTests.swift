@@ -17,7 +17,7 @@ private struct Device {
 
     /// - Returns: the length of the pause that follows, in milliseconds.
     @discardableResult
-    mutating func step(ms: Int64 = 8, slowdown: Int64, readers: Int = 1) -> Int64 {
+    mutating func step(ms: Int64 = 4, slowdown: Int64, readers: Int = 1) -> Int64 {
         let began = now
         pacer.stepBegan(at: now)
         write(forMs: ms, eachMs: slowdown)
@@ -27,12 +27,12 @@ private struct Device {
         return pause
     }
 
-    init(slowdown: Int64) { for _ in 0..<20 { step(slowdown: slowdown) } }
+    init(slowdown: Int64) { for _ in 0..<60 { step(slowdown: slowdown) } }
 }
 
 struct IOPacerTests {
-    @Test(arguments: [(1, 0), (2, 24), (8, 24)] as [(Int64, Int64)])
-    func `steps pause only if they slow the journal, and keep a quarter of the time`(
+    @Test(arguments: [(1, 0), (2, 28), (4, 28)] as [(Int64, Int64)])
+    func `steps pause only if they slow the journal, and keep an eighth of the time`(
         slowdown: Int64, pause: Int64
     ) {
         var device = Device(slowdown: slowdown)
@@ -58,7 +58,7 @@ struct IOPacerTests {
             device.step(slowdown: 4)
             device.write(forMs: 400, eachMs: 4)
         }
-        #expect(device.step(slowdown: 4) == 24)
+        #expect(device.step(slowdown: 4) == 28)
         // The device is as slow without any steps.
         device.write(forMs: 2000, eachMs: 4)
         #expect(device.step(slowdown: 4) == 0)
@@ -74,6 +74,6 @@ struct IOPacerTests {
     @Test func `a consumer reads twice what is produced without a pause`() {
         var device = Device(slowdown: 4)
         device.pacer.appended(2 << 20)
-        #expect((0..<5).map { _ in device.step(slowdown: 4) } == [0, 0, 0, 0, 24])
+        #expect((0..<5).map { _ in device.step(slowdown: 4) } == [0, 0, 0, 0, 28])
     }
 }
