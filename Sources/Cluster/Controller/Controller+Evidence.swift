@@ -46,9 +46,7 @@ extension Controller {
     func winner(of key: TopicIDPartition, _ state: PartitionState, _ rules: ElectionRules) -> EvidenceElection
         .Winner?
     {
-        EvidenceElection(
-            state, evidence.entries(of: key, state, in: image), starting: evidence.starting, rules, in: image
-        ).winner
+        EvidenceElection(state, evidence.entries(of: key, state, in: image), rules, in: image).winner
     }
 
     /// The broker has durably written `storageEpoch` into these directories.

@@ -16,8 +16,6 @@ struct ElectionEvidence: Sendable {
     }
 
     private var topics: [TopicID: [Int32: [BrokerID: Entry]]] = [:]
-    /// Brokers that have registered, and not finished recovering their logs.
-    private(set) var starting: Set<BrokerID> = []
 
     mutating func add(_ log: LogReport, from broker: BrokerRegistration, at now: Instant, waitMs: Int64) {
         let key = log.partition
@@ -34,11 +32,6 @@ struct ElectionEvidence: Sendable {
 
     /// Drops the reports that the record makes useless.
     mutating func prune(after record: MetadataRecord) {
-        switch record {
-        case .brokerRegistered(let broker) where broker.isFenced: starting.insert(broker.id)
-        case .brokerUnfenced(let id, _), .brokerUnregistered(let id, _): starting.remove(id)
-        default: break
-        }
         if topics.isEmpty { return }
         switch record {
         case .topicDeleted(let id): topics[id] = nil

@@ -29,13 +29,8 @@ struct EvidenceElection {
     /// The replicas that have not reported, and those among them whose brokers are registered.
     private let silent: [BrokerID]
     private let expected: [BrokerID]
-    private let starting: Set<BrokerID>
 
-    init(
-        _ state: PartitionState, _ reports: [Entry], starting: Set<BrokerID>, _ rules: ElectionRules,
-        in image: ClusterImage
-    ) {
-        self.starting = starting
+    init(_ state: PartitionState, _ reports: [Entry], _ rules: ElectionRules, in image: ClusterImage) {
         self.state = state
         self.rules = rules
         self.reports = reports
@@ -121,7 +116,7 @@ struct EvidenceElection {
         }
         let isLastLeaderBack =
             !isCandidateAbsent && (hasAllReports || witnessCount > 1)
-            && !silent.contains { starting.contains($0) || isLive($0) }
+            && !silent.contains(where: isLive)
             && electable.contains { $0.broker == state.lastKnownLeader }
         guard rules.allowsUnclean || isLastLeaderBack else { return nil }
         return hasAllReports || best.hasWaited || rules.allowsEmptied ? winner(best, isUnclean: true) : nil
@@ -158,8 +153,11 @@ struct EvidenceElection {
     // MARK: - Comparing logs
 
     private func isCandidate(_ id: BrokerID) -> Bool {
-        (state.isr.contains(id) || state.eligibleLeaders.contains(id))
-            && !reports.contains { $0.broker == id && $0.log.condition == .lostCache }
+        wasInSync(id) && !reports.contains { $0.broker == id && $0.log.condition == .lostCache }
+    }
+
+    private func wasInSync(_ id: BrokerID) -> Bool {
+        state.isr.contains(id) || state.eligibleLeaders.contains(id)
     }
 
     private func mostComplete(_ entries: [Entry]) -> Entry? {
@@ -182,17 +180,11 @@ struct EvidenceElection {
         let hasProof = hasCommitted(a.log, missingFrom: b.log)
         if hasProof != hasCommitted(b.log, missingFrom: a.log) { return hasProof }
         if !hasProof, isCandidate(a.broker) != isCandidate(b.broker) { return isCandidate(a.broker) }
-        if !hasProof, !isCandidate(a.broker), agreesWithLastLeader(a.log) != agreesWithLastLeader(b.log) {
-            return agreesWithLastLeader(a.log)
+        // A lost cache shortens a log, but does not make it diverge. Without a common epoch, it may be only shorter.
+        if !hasProof, wasInSync(a.broker) != wasInSync(b.broker), a.log.commonEnd(with: b.log) != nil {
+            return wasInSync(a.broker)
         }
         return a.log.lastEpoch > b.log.lastEpoch
-    }
-
-    /// The last leader may have lost the end of its log, but what diverges from the rest was never committed.
-    private func agreesWithLastLeader(_ log: LogReport) -> Bool {
-        reports.contains {
-            $0.broker == state.lastKnownLeader && log.commonEnd(with: $0.log) == min(log.end, $0.log.end)
-        }
     }
 
     private func hasCommitted(_ log: LogReport, missingFrom other: LogReport) -> Bool {

@@ -52,7 +52,7 @@ extension PartitionState {
         var new = self
         let place = { (id: BrokerID) in directory(on: id) ?? ReplicaDirectory.lost }
         let isLive = { (id: BrokerID) in rules.isLive(id, place(id)) }
-        let whole = replicas.filter { $0 != rules.restartedUnclean }
+        let whole = replicas.filter { !leavesELR($0, rules) }
         new.isr = replicas.filter(target.contains)
         // Who was in sync until now is as good, when nobody is left who is.
         let eligible = new.isr.isEmpty ? leftover([], rules) : whole.filter(eligibleLeaders.contains)
@@ -121,10 +121,15 @@ extension PartitionState {
         return rules.allowsEmptied || emptied.count == replicas.count ? emptied.first : nil
     }
 
+    /// A replica that reports `lostCache` stays instead. Elections then wait for it, since it may still have the most.
+    private func leavesELR(_ id: BrokerID, _ rules: ElectionRules) -> Bool {
+        id == rules.restartedUnclean && (rules.version < .cachingReports || replicas.count == 1)
+    }
+
     /// Who is whole and not in `target`.
     private func leftover(_ target: [BrokerID], _ rules: ElectionRules) -> [BrokerID] {
         replicas.filter {
-            $0 != rules.restartedUnclean && !target.contains($0)
+            !leavesELR($0, rules) && !target.contains($0)
                 && (isr.contains($0) || eligibleLeaders.contains($0))
         }
     }

@@ -52,18 +52,18 @@ struct EvidenceElectionTests {
         }
     }
 
-    @Test func `without candidates, a deposed leader's newer epoch does not beat the last leader's log`()
+    @Test func `without candidates, a deposed leader's newer epoch does not beat a replica that was in sync`()
         throws
     {
-        var cluster = try outage()
+        var cluster = try outage([("write.caching", "true")])
         try cluster.restart(1, 2, 3)
         try cluster.report(1, [0: 50, 1: 55])
         try cluster.report(2, [0: 70], .lostCache)
-        #expect(try cluster.report(3, [0: 60], .lostCache) == 2)
+        #expect(try cluster.report(3, [0: 40], .lostCache) == 2)
     }
 
     @Test func `without candidates, an election waits for a broker that is recovering its logs`() throws {
-        var cluster = try outage(inSyncMin: 1)
+        var cluster = try outage([("write.caching", "true")])
         try cluster.restart(1, 3)
         var slow = Cluster.broker(2, nil, true, false, UInt64(cluster.log.count))
         slow.features = FeatureRange.served
