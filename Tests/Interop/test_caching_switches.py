@@ -5,6 +5,7 @@ import time
 from contextlib import closing
 
 import pytest
+from kafka.admin import KafkaAdminClient
 
 from broker import eventually, needletail
 from cluster import SHORT_WAITS
@@ -57,9 +58,14 @@ def test_a_leader_that_lost_power_is_not_elected_alone(cluster, change):
     first.properties["write.caching"] = second.properties["write.caching"] = "false"
     if change == "off-before-restart":
         switch(third, "false")
+    added = first.directory / "added"
+    first.properties["log.dirs"] = f"{first.log_dirs[0]},{added}"
     first.start(60)
     if change == "off-in-files":
-        time.sleep(1.5)  # Neither time nor a clean shutdown may erase the evidence.
+        # Neither a move nor a clean shutdown may erase the evidence.
+        with closing(KafkaAdminClient(bootstrap_servers=first.bootstrap)) as admin:
+            admin.alter_replica_log_dirs({("t", 0, 2): str(added)})
+        eventually(lambda: (added / "t-0").exists() and list(added.glob(".caches-writes.*")), 30)
         first.stop()
         first.start(60)
     if change == "off-after-restart":

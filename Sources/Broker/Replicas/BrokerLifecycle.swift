@@ -153,12 +153,13 @@ package struct BrokerLifecycle {
 
     /// Whether the next start must know again that logs in this directory may have lost cached writes.
     private func mustRememberCrash(in index: Int) -> Bool {
-        guard let topics = loop.directories[index].directory?.cachingTopics, !topics.isEmpty else {
-            return false
-        }
-        return loop.schedule.partitions(in: index).contains {
-            topics.contains($0.topicID) && $0.isUnconfirmedCandidate(on: loop.nodeID, in: loop.image)
-        }
+        // A log may have moved here from another directory.
+        let topics = Set(
+            loop.directories.compactMap(\.directory).filter { !$0.wasClean }.flatMap(\.cachingTopics))
+        return !topics.isEmpty
+            && loop.schedule.partitions(in: index).contains {
+                topics.contains($0.topicID) && $0.isUnconfirmedCandidate(on: loop.nodeID, in: loop.image)
+            }
     }
 
     /// Blocks. A directory gets its clean-shutdown marker only if all its logs were closed.
@@ -167,8 +168,8 @@ package struct BrokerLifecycle {
             [(logs: [(partition: TopicPartition, topicID: TopicID, marks: LogMarks)], isClean: Bool)] = []
         for (index, entry) in loop.directories.enumerated() {
             // Logs that were never opened still need the recovery that they needed at the start.
-            let isRecovered = loop.phase != .registering && !mustRememberCrash(in: index)
-            closed.append(([], isRecovered || entry.directory?.wasClean == true))
+            let isRecovered = loop.phase != .registering || entry.directory?.wasClean == true
+            closed.append(([], isRecovered && !mustRememberCrash(in: index)))
             let open = loop.schedule.partitions(in: index).compactMap { partition in
                 let (loops, log, idle) = partition.shutDown()
                 if let marks = idle?.marks(highWatermark: partition.highWatermark) {

@@ -119,7 +119,11 @@ struct EvidenceElection {
             && !silent.contains(where: isLive)
             && electable.contains { $0.broker == state.lastKnownLeader }
         guard rules.allowsUnclean || isLastLeaderBack else { return nil }
-        return hasAllReports || best.hasWaited || rules.allowsEmptied ? winner(best, isUnclean: true) : nil
+        // The other replicas get their time after the last ELR member is back.
+        let hasWaited =
+            best.hasWaited
+            && reports.allSatisfy { $0.hasWaited || $0.log.condition != .lostCache || !wasInSync($0.broker) }
+        return hasAllReports || hasWaited || rules.allowsEmptied ? winner(best, isUnclean: true) : nil
     }
 
     private func winner(_ best: Entry, isUnclean: Bool, isCertain: Bool = false) -> Winner {

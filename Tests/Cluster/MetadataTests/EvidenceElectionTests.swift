@@ -77,6 +77,14 @@ struct EvidenceElectionTests {
         #expect(try cluster.report(2, [0: 70], .lostCache, atMs: 9500) == 2)
     }
 
+    @Test func `without candidates, the wait begins when the last ELR member reports`() throws {
+        var cluster = try outage([("write.caching", "true")])
+        try cluster.restart(2, 3)
+        for atMs: Int64 in [0, 9000] { try cluster.report(3, [0: 60], .lostCache, atMs: atMs) }
+        #expect(try cluster.report(2, [0: 50], .lostCache, atMs: 9000) == .none)
+        #expect(try cluster.report(2, [0: 50], .lostCache, atMs: 14000) == 3)
+    }
+
     @Test func `a single restarted candidate waits for absent replicas, but not for ever`() throws {
         var cluster = try outage()
         try cluster.restart(3)

@@ -33,7 +33,11 @@ package final class CachingRecorder {
     /// Call only while the broker serves. Before that, the controller may not know of the losses.
     package func unmarkSyncedTopics() {
         if !exchange(&hasReadMarkers, with: true) {
-            for id in loop.directories.flatMap({ $0.directory?.cachingTopics ?? [] }) { note(id) }
+            for id in loop.directories.flatMap({ $0.directory?.cachingTopics ?? [] }) {
+                // Its logs can move to a directory that is new.
+                enqueue(id, isMarked: true)
+                note(id)
+            }
         }
         for (id, ends) in syncing where topics[id]?.config.writeCaching != true {
             guard zip(topics[id]?.partitions ?? [], ends).allSatisfy(isSettled)
