@@ -185,10 +185,19 @@ struct EvidenceElection {
         if hasProof != hasCommitted(b.log, missingFrom: a.log) { return hasProof }
         if !hasProof, isCandidate(a.broker) != isCandidate(b.broker) { return isCandidate(a.broker) }
         // A lost cache shortens a log, but does not make it diverge. Without a common epoch, it may be only shorter.
-        if !hasProof, wasInSync(a.broker) != wasInSync(b.broker), a.log.commonEnd(with: b.log) != nil {
-            return wasInSync(a.broker)
+        if !hasProof, a.log.commonEnd(with: b.log) != nil {
+            if wasInSync(a.broker) != wasInSync(b.broker) { return wasInSync(a.broker) }
+            if divergesFromELR(a.log) != divergesFromELR(b.log) { return divergesFromELR(b.log) }
         }
         return a.log.lastEpoch > b.log.lastEpoch
+    }
+
+    /// The member may be too short to win, and still show which of two longer logs has a deposed leader's tail.
+    private func divergesFromELR(_ log: LogReport) -> Bool {
+        reports.contains {
+            $0.log.condition == .lostCache && wasInSync($0.broker)
+                && $0.log.commonEnd(with: log) ?? log.end < min($0.log.end, log.end)
+        }
     }
 
     private func hasCommitted(_ log: LogReport, missingFrom other: LogReport) -> Bool {

@@ -62,6 +62,18 @@ struct EvidenceElectionTests {
         #expect(try cluster.report(3, [0: 40], .lostCache) == 2)
     }
 
+    @Test(arguments: [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]] as [[BrokerID]], [1, 2] as [BrokerID])
+    func `a shortened last leader decides between a complete replica and a deposed leader`(
+        order: [BrokerID], deposed: BrokerID
+    ) throws {
+        var cluster = try outage(inSyncMin: 1, [("write.caching", "true")])
+        try cluster.restart(1, 2, 3)
+        for id in order {
+            try cluster.report(id, id == deposed ? [0: 50, 1: 55] : [0: id == 3 ? 60 : 70], .lostCache)
+        }
+        #expect(try cluster.partition("t").leader == (deposed == 1 ? 2 : 1))
+    }
+
     @Test func `without candidates, an election waits for a broker that is recovering its logs`() throws {
         var cluster = try outage([("write.caching", "true")])
         try cluster.restart(1, 3)

@@ -55,12 +55,12 @@ package final class ReplicaRoles: LoopService {
         }
         let (ledBefore, led) = (before.epochLed, after.epochLed)
         if led != ledBefore, TopicName.isInternal(partition.id.topic) { leaderChanges.coordinatorMoved() }
+        guard let led, ledBefore == nil, !partition.isDurable else { return }
         // A replica that was catching up has not fsynced, and its high watermark cannot advance until it has.
-        if led != nil, ledBefore == nil, !partition.isDurable,
-            topics[partition.topicID]?.config.writeCaching == false
-        {
-            syncer.sync(partition)
-        }
+        let awaitsFsync = topics[partition.topicID]?.config.writeCaching == false
+        // The leader of an epoch in between may hold other records. After a power loss, this log must refute them.
+        let hasEpochGap = partition.reader?.history.latestEpoch?.value != led.value - 1
+        if awaitsFsync || hasEpochGap { syncer.sync(partition) }
     }
 
     /// The elected replicas that must be restored from the bucket, since the last call.
