@@ -205,7 +205,7 @@ struct ReplicaLog {
         if log.hasTransactions { _ = log.reader.lastStableOffset(highWatermark: result.highWatermark) }
         partition.noteChange()
         if let tail = log.tail { disk.tails.add(tail, of: partition) }
-        if write != nil || !isUrgent, let due = log.takeWriteBack() {
+        if write != nil || !delaysCommits, let due = log.takeWriteBack() {
             let range = FileRange(disk: disk.disk, file: due.file, position: due.position, count: due.count)
             if write != nil, let tail = log.tail {
                 result.writeback = .tail(.init(partition: partition, tail: tail, writeback: range))

@@ -26,6 +26,8 @@ package struct IOPacer: Sendable {
     private var pausedUntil: Instant = Instant(nanoseconds: .min)
     private var readCredit: Int = 0
 
+    package init() {}
+
     // MARK: - The journal
 
     mutating func writeEnded(began: Instant, now: Instant) {

@@ -62,7 +62,9 @@ struct EvidenceElectionTests {
         #expect(try cluster.report(3, [0: 40], .lostCache) == 2)
     }
 
-    @Test(arguments: [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]] as [[BrokerID]], [1, 2] as [BrokerID])
+    @Test(
+        arguments: [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]] as [[BrokerID]],
+        [1, 2] as [BrokerID])
     func `a shortened last leader decides between a complete replica and a deposed leader`(
         order: [BrokerID], deposed: BrokerID
     ) throws {

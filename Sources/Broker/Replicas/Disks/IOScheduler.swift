@@ -7,8 +7,8 @@ import Partitions
 import Ports
 import Vocabulary
 
-/// Spreads the writeback, periodic checkpoints and deletions of one log directory over time, while its journal is in
-/// use. Each kind has a window within which it is done, however slow the journal is.
+/// Spreads the writeback, periodic checkpoints and deletions of one log directory over time, while it is being
+/// written. Each kind has a window within which it is done, however slow the journal is.
 package final class IOScheduler {
     /// Ends before the kernel's own writeback, which `vm.dirty_expire_centisecs` starts after 30 s by default.
     private static let writebackWindowMs: Int64 = 20_000
@@ -29,6 +29,8 @@ package final class IOScheduler {
     private var checkpoints: [Partition] = []
     private var checkpointPace: BacklogPace = BacklogPace()
     private var reclaimPace: BacklogPace = BacklogPace()
+    /// Until then, the directory counts as being written even if its journal is idle.
+    private var cachedWritesExpiry: Instant = Instant(nanoseconds: .min)
     private var isCheckpointing: Bool = false
     private var isReclaiming: Bool = false
     private var isSliceScheduled: Bool = false
@@ -38,8 +40,12 @@ package final class IOScheduler {
         disk = loop.directories[directory].disk
     }
 
-    /// Nil while nothing needs to wait.
-    private var pacer: IOPacer? { disk.standing == .offline ? nil : disk.journal?.activePacer(at: loop.now) }
+    /// Nil while nothing needs to wait. Cached writes have no fsync to measure, so they get a pacer's default rates.
+    /// They too wait for a busy disk, whenever the file system reads its metadata.
+    private var pacer: IOPacer? {
+        if disk.standing == .offline { return nil }
+        return disk.journal?.activePacer(at: loop.now) ?? (loop.now < cachedWritesExpiry ? IOPacer() : nil)
+    }
 
     /// Well before the space of deleted files could make the difference to a producer.
     private var needsSpace: Bool {
@@ -48,11 +54,13 @@ package final class IOScheduler {
     }
 
     package func tick(changed: [TopicIDPartition]) {
+        let partitions = changed.compactMap(loop.schedule.partition)
+        if partitions.contains(where: { !$0.isDurable }) {
+            cachedWritesExpiry = loop.now.adding(milliseconds: WritebackQueue.idleAfterMs)
+        }
         let isPacing = pacer != nil
         disk.disk.deferReclaiming(isPacing && !needsSpace)
-        if isPacing {
-            for partition in changed.compactMap(loop.schedule.partition) { writeback.add(partition) }
-        }
+        if isPacing { for partition in partitions { writeback.add(partition) } }
         writeback.survey(at: loop.now)
         if !isSliceScheduled { runSlice() }
     }

@@ -18,7 +18,7 @@ struct WritebackQueue {
     }
 
     /// Longer than a changed log takes to be reported again.
-    private static let idleAfterMs: Int64 = 10_000
+    static let idleAfterMs: Int64 = 10_000
 
     private var members: Set<TopicIDPartition> = []
     private var growing: [Entry] = []

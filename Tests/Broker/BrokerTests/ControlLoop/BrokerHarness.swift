@@ -27,6 +27,7 @@ final class BrokerHarness {
     private(set) var loop: DataLoop
     var peer: LoopHarness.Peer
     private(set) var lines: [LogLine] = []
+    private(set) var writebackBytes: Int = 0
     var now = Moment(instant: Instant(nanoseconds: 1_000_000_000), timestamp: 1_700_000_000_000)
     var holdsSyncs = false
     /// The quorum's log is synced all the same.
@@ -214,7 +215,7 @@ final class BrokerHarness {
             if holdsWork, request.loop == .control { return heldWork.append(request) }
             while request.work.step() {}
             carryOut(.post(Mail(worked: request.work, to: request.loop)))
-        case .writeBack: break
+        case .writeBack(let range): writebackBytes += range.count
         case .object(_, let mail): carryOut(.post(mail(.failure(.noStore))))
         case .log(let line): lines.append(line)
         case .dial: break  // No other broker is there.

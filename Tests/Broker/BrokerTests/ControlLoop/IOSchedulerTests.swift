@@ -10,9 +10,25 @@ import Vocabulary
 @testable import Partitions
 
 struct IOSchedulerTests {
-    @Test func `checkpoints that are due together are spread out beside a busy journal`() throws {
+    @Test func `cached writes are written back as they arrive`() throws {
+        let harness = try BrokerHarness()
+        try harness.createTopic("t", configs: ["write.caching": "true"])
+        for _ in 0..<12 { #expect(try harness.produce(8000, to: "t").errorCode == 0) }
+        #expect(harness.writebackBytes >= 512 << 10)
+    }
+
+    @Test func `cached writes of a slow log are written back before the kernel would do it`() throws {
+        let harness = try BrokerHarness()
+        try harness.createTopic("t", configs: ["write.caching": "true"])
+        #expect(try harness.produce(3000, to: "t").errorCode == 0)
+        for _ in 0..<20 { harness.advance(milliseconds: 1000) }
+        #expect(harness.writebackBytes >= 32 << 10)
+    }
+
+    @Test(arguments: [false, true])
+    func `checkpoints that are due together are spread out beside writes`(isCaching: Bool) throws {
         let harness = try BrokerHarness { $0.journalBytesMax = 4 << 20 }
-        try harness.createTopic("t", partitions: 8)
+        try harness.createTopic("t", partitions: 8, configs: ["write.caching": "\(isCaching)"])
         let partitions = try #require(harness.broker.topology.current().byName["t"]).partitions.compactMap(
             \.self)
         for partition in partitions {
