@@ -337,6 +337,10 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
         cluster.create("moved", [[1, 2]], configs["moved"])
         cluster.write("moved", {0: [b"before the move"]})
         cluster.tool("topic", "alter", "moved", "--replication-factor", 3)
+    if level >= 16:
+        configs["cached"] = {"write.caching": "true"}
+        cluster.create("cached", config=configs["cached"])
+        write_records(cluster, "cached")
     cluster.wait_in_sync()
     return {
         "brokers": len(cluster.servers),
