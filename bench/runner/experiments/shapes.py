@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from statistics import median
+from string import ascii_letters
 
 from runner import machine
 from runner.experiment import experiment, pairs
@@ -24,11 +25,14 @@ RETENTION_CHECKS = {"log.retention.check.interval.ms": 5000}
 class Shape:
     """`bench compare` would create the topic within the run, and the disk and CPU counters would include that."""
 
-    def __init__(self, name: str, duration: str = "", warmup: str = "") -> None:
+    def __init__(self, name: str, duration: str = "", warmup: str = "", percent: int = 100) -> None:
         lines = [line.partition("#")[0].strip() for line in (SCENARIOS / f"shape-{name}.conf").read_text().splitlines()]
         lines += [f"{option}={value}" for option, value in (("duration", duration), ("warmup", warmup)) if value]
         values, skipped = pairs([line for line in lines if "=" in line]), ("command=", "create-topic", "delete-topic")
         self.name, self.partitions, self.rate = name, int(values["partitions"]), values.get("rate")
+        if self.rate and percent != 100:
+            digits = self.rate.rstrip(ascii_letters)
+            lines.append(f"rate={int(digits) * percent / 100:g}{self.rate.removeprefix(digits)}")
         self.config = pairs([line.partition("=")[2] for line in lines if line.startswith("topic-config=")])
         self.command = " --".join([values["command"], *(s for s in lines if s and not s.startswith(skipped))])
 
@@ -164,17 +168,17 @@ def backlog(run: Run, brokers: int = 3, rounds: int = 3, duration: str = "12s", 
         run_shape(run, target, Shape("backlog", duration, run.pick("", "0s")), backlog_mib)
 
 
-@experiment(48, {"shapes": ["quiet"], "brokers": 1, "seconds": 0.5}, shapes=FIXED_RATE)
+@experiment(48, {"shapes": ["quiet"], "brokers": 1, "seconds": 0.5, "percent": 50}, shapes=FIXED_RATE)
 def sustained(run: Run, shapes: Sequence[str] = FIXED_RATE, brokers: int = 3, rounds: int = 1,
-              seconds: float = 300) -> None:
+              seconds: float = 300, percent: int = 100) -> None:
     """Latency at fixed rates, for long enough to include writeback, checkpoints and retention.
-    Segments roll after at most a fifth of the run, and are deleted a fifth later.
+    Segments roll after at most a fifth of the run, and are deleted a fifth later. `--percent` scales the rates.
     """
     targets, fifth = warm_clusters(run, brokers), max(2, round(seconds * 200))
     # In a smoke run, retention after a fifth could overtake a delayed consumer.
     config = {"segment.ms": fifth, "segment.jitter.ms": fifth // 2, "retention.ms": run.pick(fifth, 60_000)}
     for name in shapes:
-        shape = Shape(name, f"{seconds * 1000:.0f}ms", run.pick("", "0s"))
+        shape = Shape(name, f"{seconds * 1000:.0f}ms", run.pick("", "0s"), percent)
         for target in run.alternate(targets, rounds):
             with run.attempt(name, target.name), target.topic(shape.partitions, config) as topic:
                 run.await_quiet_disk()

@@ -1,4 +1,5 @@
 import BrokerRuntime
+import CommitLog
 package import Metadata
 package import Partitions
 package import Vocabulary
