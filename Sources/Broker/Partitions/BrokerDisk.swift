@@ -37,6 +37,7 @@ package final class BrokerDisk: Sendable {
     package let isSettling = Atomic(false)
     private let raw: Atomic<UInt8>
     private let availableBytes = Atomic<Int64>(.max)
+    private let cachedBytes = Atomic<Int>(0)
     private let syncCount = Atomic<Int64>(0)
     private let syncNanoseconds = Atomic<Int64>(0)
     private let syncsUnderWay = Atomic<Int64>(0)
@@ -79,6 +80,13 @@ package final class BrokerDisk: Sendable {
 
     /// Bytes were written: between two looks a fast producer could fill what is left unseen.
     package func took(_ bytes: Int) { availableBytes.subtract(Int64(bytes), ordering: .relaxed) }
+
+    /// True once in 8 MiB of cached writes, and their log is then fsynced. Writeback only fills the device's own cache, and
+    /// flushing much of that at once blocks its reads.
+    func isFlushDue(afterCaching byteCount: Int) -> Bool {
+        let (old, new) = cachedBytes.wrappingAdd(byteCount, ordering: .relaxed)
+        return old >> 23 != new >> 23
+    }
 
     package func syncBegins() { syncsUnderWay.add(1, ordering: .relaxed) }
 

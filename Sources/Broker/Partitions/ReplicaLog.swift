@@ -216,6 +216,7 @@ struct ReplicaLog {
         // A replica that was catching up may lead now, and its earlier records still need an fsync.
         if write != nil, isContinuous { return true }
         if write == nil { unsyncedBytes += Int(max(0, log.sizeBytes - before.bytes)) }
+        if writeCaching, disk.isFlushDue(afterCaching: byteCount) { unsyncedBytes = Self.unsyncedBytesMax }
         result.needsSync = !mayWait && !isSyncing
         do {
             if mayWait, let sync = try nextSync(of: partition, loop, isAwaited: delaysCommits) {

@@ -17,6 +17,18 @@ struct IOSchedulerTests {
         #expect(harness.writebackBytes >= 512 << 10)
     }
 
+    @Test func `cached writes to several logs add up to one fsync`() throws {
+        let harness = try BrokerHarness()
+        try harness.createTopic("t", partitions: 4, configs: ["write.caching": "true"])
+        let partitions = try #require(harness.broker.topology.current().byName["t"]).partitions
+        let disk = try #require(partitions[0]).disk
+        #expect(!disk.isFlushDue(afterCaching: (8 << 20) - 4000))
+        for index: Int32 in 0..<4 {
+            #expect(try harness.produce(100, to: "t", partition: index).errorCode == 0)
+        }
+        #expect(partitions.map { $0?.isDurable } == [false, false, true, false])
+    }
+
     @Test func `cached writes of a slow log are written back before the kernel would do it`() throws {
         let harness = try BrokerHarness()
         try harness.createTopic("t", configs: ["write.caching": "true"])
