@@ -10,7 +10,9 @@ struct DirectoryPools: Sendable {
     private struct Pools {
         let appends: WorkPool
         let maintenance: WorkPool
-        let pages: PagePool = PagePool()
+        let pages: PagePool = PagePool("pages")
+        /// A saturated disk blocks these threads, and reads must not queue behind them.
+        let writeback: PagePool = PagePool("writeback")
     }
 
     private let shared: Pools
@@ -49,13 +51,17 @@ struct DirectoryPools: Sendable {
         }
     }
 
-    func move(_ request: PageRequest) { self[request.disk].pages.submit(request) }
+    func move(_ request: PageRequest) {
+        let pools = self[request.disk]
+        (request.direction == .read ? pools.pages : pools.writeback).submit(request)
+    }
 
     /// - Returns: whether all threads have ended by then.
     func stop(by deadline: Instant) -> Bool {
         schemas.stop(by: deadline)
             && ([shared] + byDisk.values).allSatisfy {
-                $0.pages.stop(by: deadline) && $0.appends.stop(by: deadline)
+                $0.pages.stop(by: deadline) && $0.writeback.stop(by: deadline)
+                    && $0.appends.stop(by: deadline)
                     && $0.maintenance.stop(by: deadline)
             }
     }

@@ -18,8 +18,8 @@ struct PageRequest: Sendable {
 
 extension PagePool {
     /// Each connection requests one range at a time, and appends one per 32 KiB at most: that bounds the queue.
-    convenience init() {
-        self.init("pages", threadsMax: 8, limit: .byCallers) { worker in
+    convenience init(_ name: String) {
+        self.init(name, threadsMax: 8, limit: .byCallers) { worker in
             let scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: 256 << 10, alignment: 4096)
             defer { scratch.deallocate() }
             while let job = worker.next() {
