@@ -97,6 +97,64 @@ def test_replicas_that_all_lost_power_elect_a_leader(cluster):
     assert cluster.values("t")[0] == [b"later"]
 
 
+def test_a_clean_restart_remembers_a_crash_only_for_the_partitions_that_still_wait(cluster):
+    first, second, third = cluster.brokers
+    cluster.start().create("t", [[2, 3], [2, 4]], CACHING | {"min.insync.replicas": "2"})
+    cluster.wait_in_sync()
+    cluster.write("t", {0: [b"value"]})
+    eventually(lambda: markers(first))
+    second.kill()
+    eventually(lambda: cluster.topics()["t"][0].isrs == [2], 60)
+    first.kill()
+    lose_page_cache(first)
+    first.start(60)
+    eventually(lambda: len(cluster.topics()["t"][1].isrs) == 2, 60)
+    cluster.write("t", {1: [b"other"]})
+    third.stop()
+    for _ in range(2):
+        first.stop()
+        assert markers(first)[0].read_text() == "0\n"
+        first.start(60)
+        eventually(lambda: cluster.topics()["t"][1].leader == 2, 30)
+    assert cluster.topics()["t"][0].leader == -1
+    second.start(60)
+    third.start(60)
+    cluster.wait_in_sync(90)
+    assert cluster.values("t") == {0: [b"value"], 1: [b"other"]}
+
+
+def test_two_of_three_elect_a_leader_after_caching_was_turned_off(cluster):
+    first, second, third = cluster.brokers
+    first.properties[CHECKPOINT_MS] = 100
+    cluster.start().create("t", [[2, 3, 4]], CACHING | {"min.insync.replicas": "2"})
+    cluster.wait_in_sync()
+    third.stop()
+    cluster.write("t", {0: [b"value"]})
+    eventually(lambda: markers(first) and markers(second))
+    time.sleep(1)  # For the checkpoint.
+    second.kill()
+    eventually(lambda: cluster.topics()["t"][0].isrs == [2], 60)
+    first.kill()
+    lose_page_cache(first)
+    second.start(60)
+    switch(second, "false")
+    first.start(60)
+    eventually(lambda: len(cluster.topics()["t"][0].isrs) == 2, 60)
+    assert cluster.values("t")[0] == [b"value"]
+
+
+def test_a_sole_copy_does_not_wait_for_the_target_of_its_reassignment(cluster):
+    first, second, _ = cluster.brokers
+    cluster.start().create("t", [[2]], CACHING)
+    cluster.write("t", {0: [b"value"]})
+    second.stop()
+    cluster.tool("topic", "reassign", "t", "--replicas", "3")
+    first.kill()
+    first.start(60)
+    cluster.write("t", {0: [b"later"]})
+    assert cluster.values("t")[0] == [b"value", b"later"]
+
+
 def test_records_in_a_followers_own_memory_are_not_acknowledged(cluster, tmp_path):
     leader, follower, _ = cluster.brokers
     preload_faults(tmp_path, [follower])

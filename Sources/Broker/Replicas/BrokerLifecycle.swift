@@ -151,25 +151,35 @@ package struct BrokerLifecycle {
         controller.submit(.startBrokerShutdown(own, epoch: loop.brokerEpoch)) { _ in quorum.handedOver() }
     }
 
-    /// Whether the next start must know again that logs in this directory may have lost cached writes.
-    private func mustRememberCrash(in index: Int) -> Bool {
+    /// The logs of this directory of which the next start must know again that they may have lost cached writes.
+    private func lostCaches(in index: Int) -> CachingMarkers.Lists {
+        if loop.phase == .registering { return loop.directories[index].directory?.lostCaches ?? [:] }
         // A log may have moved here from another directory.
-        let topics = Set(
-            loop.directories.compactMap(\.directory).filter { !$0.wasClean }.flatMap(\.cachingTopics))
-        return !topics.isEmpty
-            && loop.schedule.partitions(in: index).contains {
-                topics.contains($0.topicID) && $0.isUnconfirmedCandidate(on: loop.nodeID, in: loop.image)
+        let all = loop.directories.compactMap(\.directory)
+        let crashed = Set(all.filter { !$0.wasClean }.flatMap(\.cachingTopics))
+        var lists: CachingMarkers.Lists = [:]
+        for partition in loop.schedule.partitions(in: index) {
+            let (topic, number) = (partition.topicID, partition.id.partition)
+            let isSuspect =
+                crashed.contains(topic) || all.contains { $0.lostCaches[topic]?.contains(number) == true }
+            if isSuspect, partition.isUnconfirmedCandidate(on: loop.nodeID, in: loop.image) {
+                lists[topic, default: []].insert(number)
             }
+        }
+        return lists
     }
 
     /// Blocks. A directory gets its clean-shutdown marker only if all its logs were closed.
     package func closeLogs() {
         var closed:
-            [(logs: [(partition: TopicPartition, topicID: TopicID, marks: LogMarks)], isClean: Bool)] = []
+            [(
+                logs: [(partition: TopicPartition, topicID: TopicID, marks: LogMarks)], isClean: Bool,
+                lostCaches: CachingMarkers.Lists
+            )] = []
         for (index, entry) in loop.directories.enumerated() {
             // Logs that were never opened still need the recovery that they needed at the start.
             let isRecovered = loop.phase != .registering || entry.directory?.wasClean == true
-            closed.append(([], isRecovered && !mustRememberCrash(in: index)))
+            closed.append(([], isRecovered, lostCaches(in: index)))
             let open = loop.schedule.partitions(in: index).compactMap { partition in
                 let (loops, log, idle) = partition.shutDown()
                 if let marks = idle?.marks(highWatermark: partition.highWatermark) {
@@ -196,11 +206,11 @@ package struct BrokerLifecycle {
             }
         }
         loop.post(.quorum(QuorumRequest.leave))
-        for (entry, (logs, isClean)) in zip(loop.directories, closed) {
+        for (entry, (logs, isClean, lostCaches)) in zip(loop.directories, closed) {
             guard let directory = entry.directory, !entry.isOffline else { continue }
             do throws(DiskError) {
                 try directory.checkpoints.close(logs)
-                if isClean { try directory.markClean() }
+                if isClean { try directory.markClean(lostCaches: lostCaches) }
             } catch {
                 loop.log(
                     .error, "Failed to record the clean shutdown.",

@@ -46,7 +46,9 @@ extension Controller {
     func winner(of key: TopicIDPartition, _ state: PartitionState, _ rules: ElectionRules) -> EvidenceElection
         .Winner?
     {
-        EvidenceElection(state, evidence.entries(of: key, state, in: image), rules, in: image).winner
+        EvidenceElection(
+            state, evidence.entries(of: key, state, in: image), starting: startingBrokers, rules, in: image
+        ).winner
     }
 
     /// The broker has durably written `storageEpoch` into these directories.

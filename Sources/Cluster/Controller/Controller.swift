@@ -23,6 +23,8 @@ package struct Controller: Sendable {
     var evidence = ElectionEvidence()
     /// The log directories whose fsyncs are slow or hang, by the latest health reports. Not replicated.
     package var slowDirectories: Set<UUID128> = []
+    /// Fenced brokers with a session, as of the latest log report. They are recovering their logs. Not replicated.
+    package var startingBrokers: [BrokerID] = []
     /// The broker whose configuration file gives defaults, this one.
     let broker: BrokerID
     let staticProperties: [String: String]

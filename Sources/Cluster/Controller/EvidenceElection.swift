@@ -29,8 +29,13 @@ struct EvidenceElection {
     /// The replicas that have not reported, and those among them whose brokers are registered.
     private let silent: [BrokerID]
     private let expected: [BrokerID]
+    private let starting: [BrokerID]
 
-    init(_ state: PartitionState, _ reports: [Entry], _ rules: ElectionRules, in image: ClusterImage) {
+    init(
+        _ state: PartitionState, _ reports: [Entry], starting: [BrokerID], _ rules: ElectionRules,
+        in image: ClusterImage
+    ) {
+        self.starting = starting
         self.state = state
         self.rules = rules
         self.reports = reports
@@ -114,9 +119,11 @@ struct EvidenceElection {
         let witnessCount = electable.count {
             $0.log.condition != .refilling && !(state.isUnfilled($0.broker) && $0.log.epochs.isEmpty)
         }
+        // The only target of a reassignment was never in the ISR, since that completes it.
+        let isSoleCopy = state.replicas.count == 2 && state.hasSoleCopy(on: best.broker)
         let isLastLeaderBack =
-            !isCandidateAbsent && (hasAllReports || witnessCount > 1)
-            && !silent.contains(where: isLive)
+            !isCandidateAbsent && (hasAllReports || witnessCount > 1 || isSoleCopy)
+            && !silent.contains { isLive($0) || starting.contains($0) }
             && electable.contains { $0.broker == state.lastKnownLeader }
         guard rules.allowsUnclean || isLastLeaderBack else { return nil }
         // The other replicas get their time after the last ELR member is back.
@@ -184,8 +191,8 @@ struct EvidenceElection {
         let hasProof = hasCommitted(a.log, missingFrom: b.log)
         if hasProof != hasCommitted(b.log, missingFrom: a.log) { return hasProof }
         if !hasProof, isCandidate(a.broker) != isCandidate(b.broker) { return isCandidate(a.broker) }
-        // A lost cache shortens a log, but does not make it diverge. Without a common epoch, it may be only shorter.
-        if !hasProof, a.log.commonEnd(with: b.log) != nil {
+        // A lost cache shortens a log, but does not make it diverge.
+        if !hasProof, diverges(a.log, from: b.log) {
             if wasInSync(a.broker) != wasInSync(b.broker) { return wasInSync(a.broker) }
             if divergesFromELR(a.log) != divergesFromELR(b.log) { return divergesFromELR(b.log) }
         }
@@ -195,9 +202,17 @@ struct EvidenceElection {
     /// The member may be too short to win, and still show which of two longer logs has a deposed leader's tail.
     private func divergesFromELR(_ log: LogReport) -> Bool {
         reports.contains {
-            $0.log.condition == .lostCache && wasInSync($0.broker)
-                && $0.log.commonEnd(with: log) ?? log.end < min($0.log.end, log.end)
+            $0.log.condition == .lostCache && wasInSync($0.broker) && diverges(log, from: $0.log)
         }
+    }
+
+    /// Without a common epoch, one log may only be far behind. The other then lists too few epochs to reach back to it,
+    /// or retention has deleted them, which it does only below the high watermark.
+    private func diverges(_ a: LogReport, from b: LogReport) -> Bool {
+        if let common = a.commonEnd(with: b) { return common < min(a.end, b.end) }
+        let (older, newer) = a.lastEpoch < b.lastEpoch ? (a, b) : (b, a)
+        return newer.end <= older.end
+            || newer.epochs.count < LogReport.epochsMax && newer.highWatermark < older.end
     }
 
     private func hasCommitted(_ log: LogReport, missingFrom other: LogReport) -> Bool {

@@ -54,6 +54,8 @@ package final class LogDirectory: Sendable {
     package let isCopy: Bool
     /// The topics that had `CachingMarkers` when the directory was opened.
     package let cachingTopics: Set<TopicID>
+    /// After a clean shutdown, the partitions that those markers list.
+    package let lostCaches: CachingMarkers.Lists
     private let findings: Mutex<(warnings: [String], hasUnreportedLoss: Bool)>
     package let checkpoints: Checkpoints
     /// What the journal completed the logs with, and how far each reached for certain.
@@ -63,8 +65,9 @@ package final class LogDirectory: Sendable {
 
     private init(
         disk: any Disk, identity: DirectoryIdentity, isNew: Bool, wasClean: Bool, warnings: [String], checkpoints: Checkpoints,
-        epochFile: StorageEpochFile?, entries: [DirectoryEntry]
+        epochFile: StorageEpochFile?, entries: [DirectoryEntry], lostCaches: CachingMarkers.Lists
     ) {
+        self.lostCaches = lostCaches
         self.disk = disk
         self.identity = identity
         self.isNew = isNew
@@ -146,7 +149,8 @@ package final class LogDirectory: Sendable {
             }
             return LogDirectory(
                 disk: disk, identity: found ?? identity, isNew: found == nil, wasClean: wasClean, warnings: warnings,
-                checkpoints: checkpoints, epochFile: epochFile, entries: entries)
+                checkpoints: checkpoints, epochFile: epochFile, entries: entries,
+                lostCaches: wasClean ? try CachingMarkers.listed(in: entries, on: disk) : [:])
         } catch {
             throw .disk(error)
         }
@@ -206,13 +210,13 @@ package final class LogDirectory: Sendable {
     }
 
     /// All logs are closed and the checkpoints written: the last act of a clean stop.
-    package func markClean() throws(DiskError) {
+    package func markClean(lostCaches: CachingMarkers.Lists = [:]) throws(DiskError) {
+        try CachingMarkers.reduce(to: lostCaches, on: disk)
         // What the journal has is in the logs by now, and other programs may change these before we see them again.
         try stopExpectingJournal()
         try disk.remove(JournalReference.fileName)
         try disk.replaceWhole(
             Self.cleanMarker, Array(#"{"version":0,"brokerEpoch":-1}"#.utf8), directory: "")
         if disk.exists(CheckpointJournal.fileName) { try disk.remove(CheckpointJournal.fileName) }
-        for entry in try disk.list("") where CachingMarkers.topic(of: entry) != nil { try disk.remove(entry.name) }
     }
 }

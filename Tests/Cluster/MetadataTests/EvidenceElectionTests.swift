@@ -91,6 +91,32 @@ struct EvidenceElectionTests {
         #expect(try cluster.report(2, [0: 70], .lostCache, atMs: 9500) == 2)
     }
 
+    @Test(
+        arguments: [(end: 40, committed: 0, leader: 2), (90, 0, 2), (90, 70, 1)]
+            as [(end: Int64, committed: Offset, leader: BrokerID)])
+    func `without a common epoch, a newer log beats the ELR only if it can be a continuation`(
+        end: Int64, committed: Offset, leader: BrokerID
+    ) throws {
+        var cluster = try outage([("write.caching", "true")])
+        try cluster.restart(1, 2, 3)
+        try cluster.report(1, [1: end], committed: committed)
+        try cluster.report(2, [0: 70], committed: 70, .lostCache)
+        #expect(try cluster.report(3, [0: 70], committed: 70, .lostCache) == leader)
+    }
+
+    @Test func `without candidates, a broker outside the ELR is awaited while it recovers`() throws {
+        var cluster = try outage([("write.caching", "true")])
+        try cluster.restart(2, 3)
+        cluster.controller.startingBrokers = [1]
+        for atMs: Int64 in [0, 9000] {
+            for id: BrokerID in [2, 3] {
+                #expect(try cluster.report(id, [0: 60], .lostCache, atMs: atMs) == .none)
+            }
+        }
+        cluster.controller.startingBrokers = []
+        #expect(try cluster.report(3, [0: 60], .lostCache, atMs: 9500) == 2)
+    }
+
     @Test func `without candidates, the wait begins when the last ELR member reports`() throws {
         var cluster = try outage([("write.caching", "true")])
         try cluster.restart(2, 3)

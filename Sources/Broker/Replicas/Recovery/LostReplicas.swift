@@ -88,7 +88,8 @@ package final class LostReplicas: LoopService {
         case .closed: return isSuspect ? restarting : nil
         case .log(let log, _):
             // With write caching, a power loss shortens all replicas.
-            return isSuspect || !job.config.writeCaching && log.endOffset < job.highWatermark ?? 0
+            let mayBeShort = job.config.writeCaching || hadCachedWrites(job, in: index)
+            return isSuspect || !mayBeShort && log.endOffset < job.highWatermark ?? 0
                 ? restarting : nil
         // The log is opened again when the shortage ends.
         case .failed(.disk(let error)) where error.isResourceShortage: return isSuspect ? restarting : nil
@@ -101,6 +102,9 @@ package final class LostReplicas: LoopService {
 
     private func hadCachedWrites(_ job: LogOpenJob, in index: Int) -> Bool {
         job.recovery.cachesWrites && loop.directories[index].directory?.wasClean == false
+            || loop.directories.contains {
+                $0.directory?.lostCaches[job.topicID]?.contains(job.id.partition) == true
+            }
     }
 
     func logOpened(_ job: LogOpenJob, _ outcome: OpenedLog?) {

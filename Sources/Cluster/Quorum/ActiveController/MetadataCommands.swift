@@ -33,6 +33,8 @@ final class MetadataCommands: ControllerPart {
         let outcome: MetadataOutcome
         var count = 0
         if case .reportLogs(let id, let epoch, let reports) = command {
+            let fenced = state.metadata.image.brokersByID.filter(\.isFenced).map(\.id)
+            state.metadata.startingBrokers = fenced.filter { state.session(of: $0) != nil }
             state.metadata.collect(
                 reports, from: id, epoch: epoch, at: now, waitMs: config.quorum.electionWaitMs)
         }
