@@ -101,7 +101,7 @@ def test_on_overlayfs_only_cold_data_goes_to_the_page_pool(make_broker, tmp_path
     eventually(lambda: segment.stat().st_size > len(records), what="a written segment")
     with open(segment, "rb") as file:
         os.fsync(file.fileno())
-        # The pool also starts write-back, and the kernel may evict pages at any time.
+        # The kernel may evict pages at any time.
         eventually(lambda: segment.read_bytes() and not wakes_the_pool(), 20, what="a warm read on the event loop")
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         assert wakes_the_pool()
