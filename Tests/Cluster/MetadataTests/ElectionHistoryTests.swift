@@ -1,9 +1,10 @@
-import Controller
 import Metadata
 import Testing
 import Vocabulary
 
-/// Random failures of three model replicas under the real controller. Logs have a few records, so they diverge at their
+@testable import Controller
+
+/// Random failures of three model replicas under the real election rules. Logs have a few records, so they diverge at their
 /// start, or stay unwritten for several epochs, far more often than in the simulator.
 struct ElectionHistoryTests {
     enum Crash: CaseIterable { case withFsync, cachingProcess, cachingMachine }
@@ -28,7 +29,8 @@ struct ElectionHistoryTests {
     }
 
     private struct History {
-        var cluster: Cluster
+        let (image, key): (ClusterImage, TopicIDPartition)
+        var state: PartitionState
         var chance: SeededGenerator
         let crash: Crash
         let inSyncMin: Int
@@ -40,29 +42,30 @@ struct ElectionHistoryTests {
             set { replicas[Int(id.value) - 1] = newValue }
         }
 
-        mutating func step(atMs: Int64) throws {
-            let (state, id) = (try cluster.partition("t"), BrokerID(Int32.random(in: 1...3, using: &chance)))
-            guard self[id].isUp else {
-                if Bool.random(using: &chance) { return }
-                self[id].isUp = true
-                return try cluster.restart(id)
-            }
-            switch Int.random(in: 0..<10, using: &chance) {
-            case 0: try stop(id, isClean: true)
-            case 1, 2: try stop(id, isClean: false)
+        private var rules: ElectionRules {
+            let isUp = { [replicas] (id: BrokerID, _: UUID128) in replicas[Int(id.value) - 1].isUp }
+            return ElectionRules(
+                isLive: isUp, isWell: isUp, canStay: isUp, inSyncMin: inSyncMin, allowsUnclean: false,
+                cachesWrites: crash != .withFsync, version: .latest)
+        }
+
+        mutating func step() {
+            let (id, draw) = (BrokerID(Int32(1 + chance.next() % 3)), chance.next() % 10)
+            guard self[id].isUp else { return self[id].isUp = draw < 6 }
+            switch draw {
+            case 0, 1, 2: stop(id, isClean: draw == 0)
             case 3: self[id].checkpoint = self[id].highWatermark
-            case _ where state.leader == .none: try report(atMs: atMs)
-            case 4...6 where state.leader == id: self[id].log.append(state.leaderEpoch.value)
-            default: try replicate(to: id, state)
+            case _ where state.leader == .none: elect()
+            case 4...8 where state.leader == id: self[id].log.append(state.leaderEpoch.value)
+            default: replicate(to: id)
             }
         }
 
-        private mutating func stop(_ id: BrokerID, isClean: Bool) throws {
+        private mutating func stop(_ id: BrokerID, isClean: Bool) {
             var replica = self[id]
             if isClean || crash == .withFsync {
                 replica.durable = replica.log.count
-                if try replica.condition != .lostCache || !cluster.partition("t").eligibleLeaders.contains(id)
-                {
+                if replica.condition != .lostCache || !state.eligibleLeaders.contains(id) {
                     replica.condition = .restarted
                 }
             } else {
@@ -74,40 +77,43 @@ struct ElectionHistoryTests {
             if isClean { replica.checkpoint = replica.highWatermark }
             (replica.isUp, replica.highWatermark) = (false, replica.checkpoint)
             self[id] = replica
-            try cluster.fence(id)
+            state = state.settled(isr: state.isr.filter { $0 != id }, rules)
         }
 
-        private mutating func report(atMs: Int64) throws {
-            for id: BrokerID in [1, 2, 3] where self[id].isUp {
-                let ends = Dictionary(zip(self[id].log, Int64(1)...), uniquingKeysWith: max)
-                let newest = ends.keys.sorted().suffix(LogReport.epochsMax)
-                try cluster.report(
-                    id, ends.filter { newest.contains($0.key) },
-                    committed: Offset(Int64(self[id].highWatermark)),
-                    self[id].condition, atMs: atMs)
+        /// The wait for absent replicas is always over.
+        private mutating func elect() {
+            var (evidence, rules) = (ElectionEvidence(), rules)
+            for broker in image.brokersByID where self[broker.id].isUp {
+                let replica = self[broker.id]
+                let ends = Dictionary(zip(replica.log, Int64(1)...), uniquingKeysWith: max).sorted(by: >)
+                let report = LogReport(
+                    partition: key, leaderEpoch: state.leaderEpoch, condition: replica.condition,
+                    end: Offset(Int64(replica.log.count)),
+                    highWatermark: Offset(Int64(replica.highWatermark)),
+                    epochs: ends.prefix(LogReport.epochsMax).map {
+                        .init(epoch: LeaderEpoch($0.key), end: Offset($0.value))
+                    })
+                evidence.add(report, from: broker, at: Instant(nanoseconds: 0), waitMs: 0)
             }
+            let entries = evidence.entries(of: key, state, in: image)
+            rules.winner = EvidenceElection(state, entries, starting: [], rules, in: image).winner
+            if rules.winner != nil { state = state.settled(isr: [], rules) }
         }
 
-        private mutating func replicate(to id: BrokerID, _ state: PartitionState) throws {
+        private mutating func replicate(to id: BrokerID) {
             var (replica, leader) = (self[id], self[state.leader])
             replica.truncate(to: replica.shares(with: leader.log))
             (replica.log, replica.epoch, replica.condition) = (leader.log, leader.epoch, .verified)
             replica.highWatermark = max(replica.highWatermark, leader.highWatermark)
             self[id] = replica
-            for isr in state.isr.contains(id) ? [] : [state.isr, state.isr + [id]] {
-                let proposal = PartitionProposal(
-                    partition: try cluster.key("t"), leaderEpoch: state.leaderEpoch,
-                    partitionEpoch: try cluster.partition("t").partitionEpoch, isr: isr.map { ($0, -1) })
-                try cluster.run(
-                    .alterPartitions(state.leader, epoch: cluster.epoch(state.leader), [proposal]))
-            }
-            let members = try cluster.partition("t").isr.map { self[$0] }
+            if !state.isr.contains(id) { state = state.settled(isr: state.isr + [id], rules) }
+            let members = state.isr.map { self[$0] }
             guard members.count >= inSyncMin, members.allSatisfy({ $0.epoch == leader.epoch }) else { return }
             leader.highWatermark = members.reduce(.max) { min($0, $1.log.count) }
             (self[state.leader], committed) = (leader, Array(leader.log.prefix(leader.highWatermark)))
         }
 
-        mutating func beginLeading(_ state: PartitionState) {
+        mutating func beginLeading() {
             var leader = self[state.leader]
             (leader.epoch, leader.condition) = (state.leaderEpoch.value, .verified)
             if leader.log.last != leader.epoch - 1 { leader.durable = leader.log.count }
@@ -119,17 +125,16 @@ struct ElectionHistoryTests {
     func `a new leader has every committed record that a running replica has`(crash: Crash, inSyncMin: Int)
         throws
     {
-        let cluster = try Cluster.replicated([
-            ("min.insync.replicas", "\(inSyncMin)"), ("write.caching", "\(crash != .withFsync)"),
-        ])
+        let cluster = try Cluster.replicated()
         var elections = 0
         for seed: UInt64 in 0..<1500 {
             var history = History(
-                cluster: cluster, chance: SeededGenerator(seed: seed), crash: crash, inSyncMin: inSyncMin)
-            for step: Int64 in 0..<120 {
-                let before = try history.cluster.partition("t")
-                try history.step(atMs: step * 5000)
-                let (state, committed) = (try history.cluster.partition("t"), history.committed)
+                image: cluster.image, key: try cluster.key("t"), state: try cluster.partition("t"),
+                chance: SeededGenerator(seed: seed), crash: crash, inSyncMin: inSyncMin)
+            for _ in 0..<120 {
+                let before = history.state
+                history.step()
+                let (state, committed) = (history.state, history.committed)
                 guard state.leader != .none, state.leaderEpoch != before.leaderEpoch else { continue }
                 if before.leader == .none, !committed.isEmpty { elections += 1 }
                 let kept = history[state.leader].shares(with: committed)
@@ -143,7 +148,7 @@ struct ElectionHistoryTests {
                     )
                     break
                 }
-                history.beginLeading(state)
+                history.beginLeading()
             }
         }
         #expect(elections > 100)
