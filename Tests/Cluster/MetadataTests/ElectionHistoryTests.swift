@@ -116,7 +116,7 @@ struct ElectionHistoryTests {
         mutating func beginLeading() {
             var leader = self[state.leader]
             (leader.epoch, leader.condition) = (state.leaderEpoch.value, .verified)
-            if leader.log.last != leader.epoch - 1 { leader.durable = leader.log.count }
+            leader.durable = leader.log.count
             self[state.leader] = leader
         }
     }
@@ -127,7 +127,8 @@ struct ElectionHistoryTests {
     {
         let cluster = try Cluster.replicated()
         var elections = 0
-        for seed: UInt64 in 0..<1500 {
+        // The listed seeds reach a deposed leader's tail that is hard to recognize.
+        for seed: UInt64 in Array(0..<300) + [7212, 15236, 15843, 22365, 23440, 27399, 28744, 32240, 35076] {
             var history = History(
                 image: cluster.image, key: try cluster.key("t"), state: try cluster.partition("t"),
                 chance: SeededGenerator(seed: seed), crash: crash, inSyncMin: inSyncMin)

@@ -1,5 +1,4 @@
 import BrokerRuntime
-import CommitLog
 package import Metadata
 package import Partitions
 package import Vocabulary
@@ -56,12 +55,9 @@ package final class ReplicaRoles: LoopService {
         }
         let (ledBefore, led) = (before.epochLed, after.epochLed)
         if led != ledBefore, TopicName.isInternal(partition.id.topic) { leaderChanges.coordinatorMoved() }
-        guard let led, ledBefore == nil, !partition.isDurable else { return }
         // A replica that was catching up has not fsynced, and its high watermark cannot advance until it has.
-        let awaitsFsync = topics[partition.topicID]?.config.writeCaching == false
-        // The leader of an epoch in between may hold other records. After a power loss, this log must refute them.
-        let hasEpochGap = partition.reader?.history.latestEpoch?.value != led.value - 1
-        if awaitsFsync || hasEpochGap { syncer.sync(partition) }
+        // With write caching, an election after a power loss needs this log to recognize a deposed leader's tail.
+        if led != nil, ledBefore == nil, !partition.isDurable { syncer.sync(partition) }
     }
 
     /// The elected replicas that must be restored from the bucket, since the last call.
