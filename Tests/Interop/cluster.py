@@ -22,7 +22,7 @@ from end_offsets import end_offset, is_end
 from ensemble import Ensemble, NeedletailServer
 
 T = TypeVar("T")
-LATEST_VERSION = 16  # of metadata.version
+LATEST_VERSION = 17  # of metadata.version
 CLIENT_LOG = logging.getLogger("librdkafka")
 CLIENT_LOG.disabled = True
 # For tests in which a broker must stay away for longer than the cluster waits for it.

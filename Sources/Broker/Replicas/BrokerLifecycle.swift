@@ -179,7 +179,10 @@ package struct BrokerLifecycle {
         for (index, entry) in loop.directories.enumerated() {
             // Logs that were never opened still need the recovery that they needed at the start.
             let isRecovered = loop.phase != .registering || entry.directory?.wasClean == true
-            closed.append(([], isRecovered, lostCaches(in: index)))
+            let lists = lostCaches(in: index)
+            // An older release would ignore them in a clean directory.
+            let mayBeClean = lists.isEmpty || loop.image.metadataVersion >= .lostCacheLists
+            closed.append(([], isRecovered && mayBeClean, lists))
             let open = loop.schedule.partitions(in: index).compactMap { partition in
                 let (loops, log, idle) = partition.shutDown()
                 if let marks = idle?.marks(highWatermark: partition.highWatermark) {

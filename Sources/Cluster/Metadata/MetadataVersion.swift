@@ -36,8 +36,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case balancing = 15
     /// Replicas tell their leader and the controller whether they cache writes.
     case cachingReports = 16
+    /// A log directory can be clean although its caching markers list partitions.
+    case lostCacheLists = 17
 
-    package static let latest: MetadataVersion = .cachingReports
+    package static let latest: MetadataVersion = .lostCacheLists
     package static let feature: String = "metadata.version"
 
     /// A reset of the bucket records a `Reupload` for each replicated partition.

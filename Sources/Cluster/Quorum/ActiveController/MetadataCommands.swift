@@ -9,9 +9,13 @@ import Vocabulary
 final class MetadataCommands: ControllerPart {
     /// Approximate limit per turn, because heartbeats wait for the turn to end.
     private static let itemsMax: Int = 1000
+    /// In multiples of `leader.election.wait.ms`. A broker whose disk hangs keeps its session.
+    private static let recoveryWaitFactor: Int64 = 60
 
     let proposer: Proposer
     private var commands: Queue<(command: MetadataCommand, requester: Asker)> = Queue()
+    /// By the session of a fenced broker: when elections stop waiting for it.
+    private var recoveryDeadlines: [Int64: Instant] = [:]
 
     init(_ proposer: Proposer) { self.proposer = proposer }
 
@@ -33,8 +37,7 @@ final class MetadataCommands: ControllerPart {
         let outcome: MetadataOutcome
         var count = 0
         if case .reportLogs(let id, let epoch, let reports) = command {
-            let fenced = state.metadata.image.brokersByID.filter(\.isFenced).map(\.id)
-            state.metadata.startingBrokers = fenced.filter { state.session(of: $0) != nil }
+            noteStartingBrokers()
             state.metadata.collect(
                 reports, from: id, epoch: epoch, at: now, waitMs: config.quorum.electionWaitMs)
         }
@@ -56,6 +59,24 @@ final class MetadataCommands: ControllerPart {
         // Even a failure may depend on records that are not committed yet.
         proposer.respondWhenConfirmed(to: requester, .metadata(outcome))
         return count
+    }
+
+    private func noteStartingBrokers() {
+        let known = exchange(&recoveryDeadlines, with: [:])
+        let waitMs = Self.recoveryWaitFactor * config.quorum.electionWaitMs
+        var starting: [BrokerID] = []
+        for broker in state.metadata.image.brokersByID where broker.isFenced {
+            guard let session = state.session(of: broker.id) else { continue }
+            if known[session] == nil {
+                turn.log(
+                    .info, "Elections may wait for a broker that is starting.",
+                    [("broker.id", "\(broker.id)")])
+            }
+            let deadline = known[session] ?? now.adding(milliseconds: waitMs)
+            recoveryDeadlines[session] = deadline
+            if now < deadline { starting.append(broker.id) }
+        }
+        state.metadata.startingBrokers = starting
     }
 
     /// Warns of unclean elections, and of the elections on evidence that mean that a replica lost data.
