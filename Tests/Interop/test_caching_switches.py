@@ -1,5 +1,7 @@
 """`write.caching` changes while brokers stall, crash or lose power. Node 1 is the controller."""
 
+import fcntl
+import signal
 import struct
 import time
 from contextlib import closing
@@ -140,6 +142,36 @@ def test_two_of_three_elect_a_leader_after_caching_was_turned_off(cluster):
     switch(second, "false")
     first.start(60)
     eventually(lambda: len(cluster.topics()["t"][0].isrs) == 2, 60)
+    assert cluster.values("t")[0] == [b"value"]
+
+
+@pytest.mark.parametrize("hangs", [False, True])
+def test_an_election_waits_for_a_recovering_replica_but_not_for_ever(cluster, hangs):
+    first, second, third = cluster.brokers
+    if hangs:
+        cluster.servers[0].properties["leader.election.wait.ms"] = 50
+    cluster.start().create("t", [[2, 3, 4]], CACHING)
+    cluster.wait_in_sync()
+    cluster.write("t", {0: [b"value"]})
+    third.kill()
+    eventually(lambda: 4 not in cluster.topics()["t"][0].isrs, 60)
+    cluster.crash(first, second)
+    with min(third.partition_directory("t").glob("*.log")).open("rb") as segment:
+        # Opening a leased file blocks. The holder gets a signal, and this one is ignored.
+        fcntl.fcntl(segment, fcntl.F_SETSIG, signal.SIGURG)
+        fcntl.fcntl(segment, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        third.launch()
+        eventually(lambda: fcntl.fcntl(segment, fcntl.F_GETLEASE) != fcntl.F_WRLCK, 60)
+        for server in first, second:
+            if not hangs:
+                lose_page_cache(server)
+            server.start(60)
+        if hangs:
+            eventually(lambda: cluster.topics(first)["t"][0].leader != -1, 30)
+        else:
+            time.sleep(3)  # Longer than the wait for a broker that is down.
+    third.wait_ready(60)
+    cluster.wait_in_sync(90)
     assert cluster.values("t")[0] == [b"value"]
 
 

@@ -69,7 +69,7 @@ def check(cluster, manifest):
 def test_every_released_format_is_stored():
     released = {"f3186a8", "719c83e", "f61c61a", "02d5bda", "f3b3b36", "27ef2a5", "672b494", "75c20c1", "level7"}
     released |= {"07621c0", "2a81d94", "f99db34", "5ad7f61", "level11", "level12", "level13", "level14", "level15"}
-    released |= {"level16"}
+    released |= {"level16", "level17"}
     assert {archive.name.split("-")[0] for archive in STORED} >= released
 
 
@@ -129,3 +129,19 @@ def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cl
     topic = "transactions" if "transactions" in manifest["records"] else "records"
     cluster.write(topic, {0: [b"after the upgrade"]})
     eventually(lambda: cluster.values(topic)[0][-1] == b"after the upgrade", what="the new record")
+
+
+def test_below_level_17_a_lost_cache_keeps_the_directory_unclean(closed_recorded_ports, new_cluster):
+    """After a rollback, the older release would ignore the caching markers of a clean directory."""
+    cluster = new_cluster(3, NO_EXPIRY | WITH_ACLS)
+    with tarfile.open(ARCHIVES / "level16-cluster-stopped.tar.xz") as tar:
+        tar.extractall(cluster.directory)
+    use_bucket(cluster)
+    cluster.formatted = True
+    cluster.start().create("t", [[1, 2]], {"write.caching": "true", "min.insync.replicas": "2"})
+    cluster.write("t", {0: [b"value"]})
+    first, second, _ = cluster.servers
+    eventually(lambda: len(list(first.log_dirs[0].glob(".caches-writes.*"))) == 2)
+    cluster.crash(first, second)
+    first.start(60).stop()
+    assert not (first.log_dirs[0] / ".kafka_cleanshutdown").exists()
