@@ -113,8 +113,14 @@ def test_a_clean_restart_remembers_a_crash_only_for_the_partitions_that_still_wa
     eventually(lambda: len(cluster.topics()["t"][1].isrs) == 2, 60)
     cluster.write("t", {1: [b"other"]})
     third.stop()
-    for _ in range(2):
+    for stops_unregistered in False, True:
         first.stop()
+        if stops_unregistered:
+            cluster.servers[0].stop()
+            first.launch()
+            eventually(lambda: not (first.log_dirs[0] / ".kafka_cleanshutdown").exists(), 30)
+            first.stop()
+            cluster.servers[0].start(60)
         assert markers(first)[0].read_text() == "0\n"
         first.start(60)
         eventually(lambda: cluster.topics()["t"][1].leader == 2, 30)

@@ -180,8 +180,9 @@ package struct BrokerLifecycle {
             // Logs that were never opened still need the recovery that they needed at the start.
             let isRecovered = loop.phase != .registering || entry.directory?.wasClean == true
             let lists = lostCaches(in: index)
-            // An older release would ignore them in a clean directory.
-            let mayBeClean = lists.isEmpty || loop.image.metadataVersion >= .lostCacheLists
+            // An older release would ignore them in a clean directory. Before the registration, they come from one.
+            let mayBeClean =
+                lists.isEmpty || loop.phase == .registering || loop.image.metadataVersion >= .lostCacheLists
             closed.append(([], isRecovered && mayBeClean, lists))
             let open = loop.schedule.partitions(in: index).compactMap { partition in
                 let (loops, log, idle) = partition.shutDown()
