@@ -118,8 +118,8 @@ def test_a_clean_restart_remembers_a_crash_only_for_the_partitions_that_still_wa
         if stops_unregistered:
             cluster.servers[0].stop()
             first.launch()
-            # An earlier signal would end the process like a crash.
             eventually(lambda: first.log().count("Opened the metadata log") == 4, 30)
+            time.sleep(1)  # Until all its loops run, a signal ends the process like a crash.
             first.stop()
             cluster.servers[0].start(60)
         assert markers(first)[0].read_text() == "0\n"
