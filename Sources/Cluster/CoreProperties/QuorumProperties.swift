@@ -37,7 +37,8 @@ package enum QuorumProperties {
         "leader.election.wait.ms", 5000, in: .atLeast(0), as: .int,
         """
         How long the controller waits for other replicas to report their logs before it elects a restarted \
-        replica to lead a leaderless partition. Needletail only.
+        replica to lead a leaderless partition. After a crash with write.caching, a broker that is recovering \
+        its logs gets 60 times as long. Needletail only.
         """)
     package static let brokerHeartbeatIntervalMs: Setting<Int64> = .init(
         "broker.heartbeat.interval.ms", 2000, in: .atLeast(1), as: .int,
