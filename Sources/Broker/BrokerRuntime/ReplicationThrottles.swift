@@ -29,10 +29,15 @@ package final class ByteRate: Sendable {
         if perSecond.exchange(bytesPerSecond, ordering: .relaxed) < bytesPerSecond, endsWait { freeAt.withLock { $0 = Instant(nanoseconds: 0) } }
     }
 
-    package func charge(_ byteCount: Int, at now: Instant) {
+    package func delayMs(for byteCount: Int) -> Int64 {
         let rate = perSecond.load(ordering: .relaxed)
-        if rate == .max || byteCount == 0 { return }
-        let ms = rate == 0 ? Self.waitMaxMs : min(Self.waitMaxMs, Int64(byteCount) * 1000 / rate)
+        if rate == .max || byteCount == 0 { return 0 }
+        return rate == 0 ? Self.waitMaxMs : min(Self.waitMaxMs, Int64(byteCount) * 1000 / rate)
+    }
+
+    package func charge(_ byteCount: Int, at now: Instant) {
+        let ms = delayMs(for: byteCount)
+        if ms == 0 { return }
         freeAt.withLock { $0 = min(max($0, now).adding(milliseconds: ms), now.adding(milliseconds: Self.waitMaxMs)) }
     }
 

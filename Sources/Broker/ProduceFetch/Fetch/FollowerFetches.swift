@@ -55,7 +55,7 @@ struct FollowerFetches {
         let (set, throttle, now) = (wait.set, loop.broker.throttles.leader, loop.now)
         let throttledUntil = throttle.nextFree(after: now)
         let moveRates = loop.broker.throttles.moves.rates(to: follower)
-        var found = FetchFound()
+        var (found, charges) = (FetchFound(), ThrottleCharges())
         set.enqueueDeferred(ifDueAt: now)
         for slot in set.takeQueue() {
             if found.byteCount >= wait.maxBytes {
@@ -65,7 +65,7 @@ struct FollowerFetches {
             let isThrottled = throttle.isLimited && isThrottled(set[slot], follower)
             let moveRate = moveRates.flatMap { rates in set[slot].partition.flatMap { rates[$0.id] } }
             // Producers would feel the delay of a new replica that is about to join the ISR.
-            if let until = moveRate?.nextFree(after: now) ?? (isThrottled ? throttledUntil : nil),
+            if let until = charges.nextFree(of: moveRate, after: now) ?? (isThrottled ? throttledUntil : nil),
                 moveRate == nil || set[slot].partition?.commitsWait(for: follower) != true
             {
                 found.recheckAt = Instant.earliest(found.recheckAt, until)
@@ -81,8 +81,8 @@ struct FollowerFetches {
                 set.enqueue(slot)
             } else if read.slice != nil || read.error != .none || read.diverging != nil {
                 found.byteCount += read.slice?.byteCount ?? 0
-                if isThrottled { throttle.charge(read.slice?.byteCount ?? 0, at: now) }
-                moveRate?.charge(read.slice?.byteCount ?? 0, at: now)
+                if isThrottled { charges.add(read.slice?.byteCount ?? 0, to: throttle) }
+                if let moveRate { charges.add(read.slice?.byteCount ?? 0, to: moveRate) }
                 found.parts.append(FetchFound.Part(slot: slot, read: read))
                 found.isDue = true
                 set.rest(slot)
@@ -90,6 +90,9 @@ struct FollowerFetches {
                 addWithoutRecords(read, slot, of: wait, to: &found)
             }
         }
+        // After look-ups, everything is read again. A charge now would throttle that pass, and nothing would be sent.
+        guard found.lookUps.isEmpty else { return found }
+        charges.apply(at: now)
         if found.isDue { set.toldAt = now }
         return found
     }
@@ -138,5 +141,27 @@ struct FollowerFetches {
     private func partition(of entry: FetchSet.Entry) -> Partition? {
         guard case .id(let id) = entry.topic else { return entry.partition }
         return loop.topology.topic(id: id)?.partition(entry.index)
+    }
+}
+
+/// What a response will cost each throttle, if it is sent.
+private struct ThrottleCharges {
+    private var charges: [(rate: ByteRate, byteCount: Int)] = []
+
+    mutating func add(_ byteCount: Int, to rate: ByteRate) {
+        guard let index = charges.firstIndex(where: { $0.rate === rate }) else {
+            return charges.append((rate, byteCount))
+        }
+        charges[index].byteCount += byteCount
+    }
+
+    func nextFree(of rate: ByteRate?, after now: Instant) -> Instant? {
+        guard let rate else { return nil }
+        let delayMs = rate.delayMs(for: charges.first { $0.rate === rate }?.byteCount ?? 0)
+        return rate.nextFree(after: now) ?? (delayMs > 0 ? now.adding(milliseconds: delayMs) : nil)
+    }
+
+    func apply(at now: Instant) {
+        for (rate, byteCount) in charges { rate.charge(byteCount, at: now) }
     }
 }
