@@ -1,5 +1,6 @@
 import CommitLog
 import Messages
+import Metadata
 import SimulatedDisk
 import Testing
 import Vocabulary
@@ -58,6 +59,7 @@ struct FetchLookUpTests {
     private func backlog(_ harness: LoopHarness, partitions: Int32) throws -> FetchRequest {
         var config = LoopHarness.config(writeCaching: true)
         config.log.segmentBytes = 16 << 20
+        config.throttledLeaders = .all
         let topic = try harness.addTopic("t", partitions: Int(partitions), config: config)
         let (producer, large) = (harness.connect(), makeBatch([String(repeating: "x", count: 600_000)]))
         for partition in 0..<partitions {
@@ -100,6 +102,38 @@ struct FetchLookUpTests {
         // For each partition, the pool reads a header and three chunks. The loop reads that header again.
         #expect(harness.disk.count(.read) == 3 * 5)
         #expect(served(try harness.answer(to: FetchRequest.self, from: client)) == [0, 1, 2])
+    }
+
+    @Test(arguments: [false, true])
+    func `a follower's throttle is charged only for what it is sent after a look-up`(isBalancerMove: Bool) throws {
+        let harness = LoopHarness()
+        let (leader, follower, throttles) = (harness.broker.config.nodeID, BrokerID(7), harness.broker.throttles)
+        var request = try backlog(harness, partitions: 2)
+        (request.replicaState.replicaId, request.maxWaitMs) = (follower.value, 0)
+        // The log remembers the position of the second offset, but not of the first.
+        request.topics[0].partitions[0].fetchOffset = 2
+        request.topics[0].partitions[1].fetchOffset = 255
+        let topic = try #require(harness.broker.topology.current().topic(id: request.topics[0].topicId))
+        let partitions = topic.partitions.compactMap { $0 }
+        var state = PartitionState(replicas: [leader, follower], directories: [.zero, .zero], isr: [leader], leader: leader)
+        (state.leaderEpoch, state.partitionEpoch) = (0, 5)
+        for partition in partitions { _ = partition.become(state, on: leader) }
+        let rate = isBalancerMove ? ByteRate() : throttles.leader
+        rate.limit(to: 10_000)
+        if isBalancerMove { throttles.moves.replace(with: [follower: [partitions[0].id: rate, partitions[1].id: rate]]) }
+
+        harness.disk.setColdReads(percent: 100)
+        harness.holdsWork = true
+        let client = harness.connect()
+        harness.send(request, from: client)
+        #expect(harness.heldWork.count == 1)
+        #expect(rate.nextFree(after: harness.now.instant) == nil)
+        harness.releaseWork()
+        let response = try #require(try harness.answer(to: FetchRequest.self, from: client))
+        let sizes = response.responses.flatMap(\.partitions).compactMap(\.records?.count).filter { $0 > 0 }
+        #expect(sizes.count == (isBalancerMove ? 1 : 2))
+        let delayMs = Int64(sizes.reduce(0, +) / 10)
+        #expect(rate.nextFree(after: harness.now.instant) == harness.now.instant.adding(milliseconds: delayMs))
     }
 
     @Test func `a look-up does not take the turn of an earlier partition`() throws {
