@@ -6,6 +6,7 @@ import os
 import runpy
 import subprocess
 import sys
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -156,3 +157,15 @@ def test_a_script_passes_its_flags_to_its_experiments(line, names, expected, mon
         runpy.run_path(str(ROOT / f"bench/{words[0]}.py"), run_name="__main__")
     assert [(call[0].name, call[-1]) for call in calls] == [(name, None) for name in names.split()]
     assert {name: calls[0][2][name] for name in expected} == expected
+
+
+@pytest.mark.parametrize(("capacity", "percent"), [(2000, 100), (600, 25), (1, 12)])
+def test_a_sustained_rate_is_halved_until_kafka_leaves_cpu_idle(capacity, percent, monkeypatch):
+    idle = [0]
+
+    def bench(words, allow_failure):
+        idle[0] += 1000 * (float(words.rpartition("--rate=")[2].split()[0]) <= capacity)
+        return {"clientBottleneck": False}
+
+    monkeypatch.setattr(shapes.machine, "idle_seconds", lambda: idle[0])
+    assert shapes.fair_percent(MagicMock(bench=bench), "keyed", 100) == percent
