@@ -169,3 +169,10 @@ def test_a_sustained_rate_is_halved_until_kafka_leaves_cpu_idle(capacity, percen
 
     monkeypatch.setattr(shapes.machine, "idle_seconds", lambda: idle[0])
     assert shapes.fair_percent(MagicMock(bench=bench), "keyed", 100) == percent
+
+
+def test_cpu_steal_during_a_run_is_reported(monkeypatch, capsys):
+    readings = iter([[100] * 8, [150, 100, 120, 123, 100, 100, 100, 107]])
+    monkeypatch.setattr(command.machine, "cpu_ticks", lambda: next(readings))
+    assert command.main(["startup", "--smoke", "--no-page"]) == 0
+    assert "The host took 7% of" in capsys.readouterr().out

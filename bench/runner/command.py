@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, NoReturn, TextIO
 
 from broker import binary
-from runner import page
+from runner import machine, page
 from runner.experiment import Experiment, catalog, catalog_for_help, flag, pairs
 from runner.launcher import Side
 from runner.run import Options, Run, Unavailable
@@ -91,9 +91,11 @@ def perform(experiment: Experiment, options: Options, arguments: dict[str, Any],
 
     print(f"## {experiment.name}\n", flush=True)
     with Run(options, Table(save if saved else None)) as run:
-        conditions = page.conditions(run, experiment, arguments)
+        conditions, ticks = page.conditions(run, experiment, arguments), machine.cpu_ticks()
         try:
             experiment.measure(run, **arguments)
+            if (steal := machine.steal_percent(ticks)) >= 1:
+                conditions += f"\nThe host took {steal:.0f}% of this virtual machine's CPU time (steal)."
             if destination and run.table.has_figures():
                 blocks = [experiment.method, run.table.markdown(for_page=True), conditions]
                 page.rewrite(destination, experiment.name, "\n\n".join(blocks))

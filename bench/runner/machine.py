@@ -102,10 +102,20 @@ def compiler_seconds(pid: int) -> float:
     return total
 
 
+def cpu_ticks() -> list[int]:
+    """Summed over the cores: user, nice, system, idle, iowait, irq, softirq and steal."""
+    return [int(word) for word in Path("/proc/stat").read_text().split()[1:9]]
+
+
+def steal_percent(since: list[int]) -> float:
+    """The share of time in which a virtual machine's cores waited for their host."""
+    ticks = [after - before for before, after in zip(since, cpu_ticks(), strict=True)]
+    return 100 * ticks[-1] / max(1, sum(ticks))
+
+
 def idle_seconds() -> float:
     """The mean over the cores, including waits for I/O."""
-    ticks = sum(map(int, Path("/proc/stat").read_text().split()[4:6]))
-    return ticks / os.sysconf("SC_CLK_TCK") / (os.cpu_count() or 1)
+    return sum(cpu_ticks()[3:5]) / os.sysconf("SC_CLK_TCK") / (os.cpu_count() or 1)
 
 
 def device_bytes(directory: Path) -> tuple[int, int]:
