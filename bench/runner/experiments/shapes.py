@@ -18,7 +18,7 @@ from runner.target import Result, Target
 SHAPES = ("default", "bulk", "wide", "keyed", "steady", "quiet", "backlog", "retention")
 FIXED_RATE = ("keyed", "steady", "quiet")
 TAIL = ["p50 ms", "p99.9 ms", "p99.9 / p50"]
-DETAILS = ["client busy %", "disk read MB/s", "bare fsync p99 ms"]
+DETAILS = ["client busy %", "disk read MB/s", "bare fsync p99 ms", "steal %"]
 RETENTION_CHECKS = {"log.retention.check.interval.ms": 5000}
 
 
@@ -41,9 +41,10 @@ def measure(run: Run, target: Target, shape: Shape, topic: str, case: str) -> tu
     run.settle()
     target.reset_peak_memory()
     disk, cpu = machine.device_bytes(run.directory), target.cpu_seconds()
-    idle, began = machine.idle_seconds(), time.monotonic()
+    idle, ticks, began = machine.idle_seconds(), machine.cpu_ticks(), time.monotonic()
     result = target.bench(f"{shape.command} --topic={topic}", allow_failure=True)
     cpu, idle, seconds = target.cpu_seconds() - cpu, machine.idle_seconds() - idle, time.monotonic() - began
+    steal = machine.steal_percent(ticks)
     run.settle()
     read, written = (after - before for before, after in zip(disk, machine.device_bytes(run.directory), strict=True))
     figures = figures_of(result)
@@ -58,11 +59,12 @@ def measure(run: Run, target: Target, shape: Shape, topic: str, case: str) -> tu
     rate = result.get("targetRecordsPerSecond", 0)
     for applies, text in ((has_failed, "records failed"), (result["clientBottleneck"], CLIENT_BOUND),
                           (result["recordsPerSecond"] < 0.95 * rate, "the load did not reach its rate"),
+                          (steal > 10, "the virtual machine lost over 10% of its CPU time to its host"),
                           (rate and idle < seconds / 10, "the cores were saturated")):
         if applies:
             run.table.note(case, target.name, text)
     figures |= {"peak MB": target.memory_mb("VmHWM"), "client busy %": result["own"]["busyFraction"] * 100}
-    return figures, {"shape": shape.name, "result": result}
+    return figures | {"steal %": steal}, {"shape": shape.name, "result": result}
 
 
 def warm_clusters(run: Run, brokers: int, seconds: float | None = None) -> list[Target]:
@@ -181,7 +183,7 @@ def fair_percent(target: Target, name: str, percent: int) -> int:
     return percent
 
 
-@experiment(50, {"shapes": ["quiet"], "brokers": 1, "seconds": 0.5, "percent": 50}, shapes=FIXED_RATE)
+@experiment(52, {"shapes": ["quiet"], "brokers": 1, "seconds": 0.5, "percent": 50}, shapes=FIXED_RATE)
 def sustained(run: Run, shapes: Sequence[str] = FIXED_RATE, brokers: int = 3, rounds: int = 1,
               seconds: float = 300, percent: int = 100) -> None:
     """Latency at fixed rates, for long enough to include writeback, checkpoints and retention.
