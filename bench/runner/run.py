@@ -115,9 +115,11 @@ class Run(ExitStack):
             mmap.mmap(-1, self.options.touch_gib << 30, mmap.MAP_PRIVATE | mmap.MAP_POPULATE).close()
 
     def await_quiet_disk(self) -> None:
-        """A virtual machine returns freed memory to its host every 2 s, which can stall its disk for 100 ms."""
+        """A virtual machine returns freed memory to its host every 2 s, which can stall its disk for 300 ms.
+        A broker frees a deleted topic's pages with a delay, so the probe spans several such periods.
+        """
         for _ in machine.during(60):
-            if self.options.is_smoke or machine.fsync_loop(self.directory, 2.5, 0.005)["p99 ms"] < 10:
+            if self.options.is_smoke or machine.fsync_loop(self.directory, 7, 0.005)["p99 ms"] < 10:
                 break
 
     def alternate(self, sides: Sequence[T], rounds: int) -> Iterator[T]:

@@ -145,7 +145,7 @@ def bench_disk(run: Run, duration: str) -> Result:
                                      f"--max-bytes={size}", "--json=-"))
 
 
-@experiment(23, {"shapes": ["quiet"], "duration": "200ms", "warmup": "0s", "disk_duration": "1ms"}, shapes=SHAPES)
+@experiment(25, {"shapes": ["quiet"], "duration": "200ms", "warmup": "0s", "disk_duration": "1ms"}, shapes=SHAPES)
 def shapes(run: Run, shapes: Sequence[str] = SHAPES[:6], brokers: int = 3, rounds: int = 3, duration: str = "",
            warmup: str = "", cluster_warmup: float | None = None, disk_duration: str = "200ms",
            backlog_mib: int = 8192) -> None:
