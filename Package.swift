@@ -381,7 +381,7 @@ let package = Package(
         products.values.first { $0.package == name }!.dependency
     },
     targets: built.map(target)
-        // The manual's examples, and the library's side of Tests/Interop/test_library*.py. It sees only the public API.
+        // The manual's examples, and the library's side of Tests/Interop/library. It sees only the public API.
         + (wanted.contains("Needletail")
             ? [.executableTarget(name: "library-check", dependencies: libraries.map { .target(name: $0) }, path: "Tests/LibraryCheck", packageAccess: false)] : [])
         + tests.filter { wanted.union(usedProducts).isSuperset(of: $0.uses) }.map(testTarget)

@@ -5,20 +5,23 @@ import itertools
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
 import time
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 from confluent_kafka.admin import AdminClient
 from kafka.admin import KafkaAdminClient
 
-from broker import ROOT, Broker, binary
-from cluster import Cluster
-from coordination import client, connected, stopped
-from ensemble import SUPER_DIGEST, Ensemble, is_reference
+from Support.broker import ROOT, Broker, binary
+from Support.cluster import Cluster
+from Support.clients.coordination import client, connected, stopped
+from Support.ensemble import SUPER_DIGEST, Ensemble, is_reference
+from Support.releases.stored_data import RECORDED_PORTS
 
 _numbers = itertools.count(1)
 _live: list[Broker] = []
@@ -266,3 +269,14 @@ def streams() -> Path:
         subprocess.run([environment / "bin/pip", "install", "-q", "-r", ROOT / "Tests/Interop/requirements-streams.txt"], check=True)
         (environment / "installed").touch()
     return environment / "bin/python"
+
+
+@pytest.fixture
+def closed_recorded_ports():
+    """Binds the archives' former addresses without listening, which fails if another program serves there."""
+    with ExitStack() as stack:
+        for port in RECORDED_PORTS:
+            holder = stack.enter_context(socket.socket())
+            holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            holder.bind(("127.0.0.1", port))
+        yield

@@ -12,11 +12,13 @@ import subprocess
 import sys
 import time
 from collections import Counter
+from pathlib import Path
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from end_offsets import end_offset, is_end
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from Support.clients.end_offsets import end_offset, is_end
 
 PARTITIONS = 6
 

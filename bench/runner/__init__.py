@@ -1,8 +1,7 @@
-"""The implementation of bench/run. It starts servers and injects faults with the fixtures of Tests/Interop."""
+"""The implementation of bench/run. It starts servers and injects faults with the package Tests/Support."""
 
 import sys
 from pathlib import Path
 
 BENCH = Path(__file__).resolve().parents[1]
-# First, because some scripts in bench have the names of fixtures.
-sys.path.insert(0, str(BENCH.parent / "Tests/Interop"))
+sys.path.append(str(BENCH.parent / "Tests"))

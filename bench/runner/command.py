@@ -18,12 +18,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NoReturn, TextIO
 
-from broker import binary
 from runner import machine, page
 from runner.experiment import Experiment, catalog, catalog_for_help, flag, pairs
 from runner.launcher import Side
 from runner.run import Options, Run, Unavailable
 from runner.table import Table
+from Support.broker import binary
 
 HEADLINE = ["one-broker", "shapes", "tool-check", "request-cost"]
 

@@ -8,8 +8,8 @@ from collections import Counter
 from contextlib import suppress
 from pathlib import Path
 
-from ensemble import Ensemble
 from runner.machine import output, proc_field
+from Support.ensemble import Ensemble
 
 SYSTEM_CALLS = ["polls", "receives", "sends", "eventfd writes", "file calls", "io_uring calls", "other calls"]
 RUNTIME = {

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Self
 
-from broker import eventually
-from ensemble import Ensemble, NeedletailServer
 from runner.machine import output
+from Support.broker import eventually
+from Support.ensemble import Ensemble, NeedletailServer
 
 CLUSTER_ID = "bmVlZGxldGFpbC1iZW5jaA"
 START_SECONDS = 300

@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
-from ensemble import Ensemble
 from runner import machine
 from runner.launcher import Side, launch
 from runner.table import BASELINE, CACHING, KAFKA, NEEDLETAIL, Table
 from runner.target import Target
+from Support.ensemble import Ensemble
 
 T = TypeVar("T")
 SMALL = {"offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3,
@@ -60,7 +60,7 @@ class Run(ExitStack):
     @property
     def steady_roles(self) -> dict[str, Any]:
         """Broker properties for a load that fails if a leader moves. Only a smoke run shares a busy machine."""
-        from cluster import STEADY_ROLES  # It needs packages, and --help must not.
+        from Support.cluster import STEADY_ROLES  # It needs packages, and --help must not.
 
         return STEADY_ROLES if self.options.is_smoke else {}
 

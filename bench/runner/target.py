@@ -9,10 +9,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Self
 
-from broker import eventually
 from runner import machine
 from runner.launcher import Side
 from runner.table import Figures
+from Support.broker import eventually
 
 Result = dict[str, Any]
 DELETION_SECONDS = 15
@@ -75,7 +75,7 @@ class Target:
             eventually(lambda: self._is_known(topic), 60, what=f"{topic} on every broker")
 
     def _is_known(self, topic: str) -> bool:
-        from share_wire import call  # It needs packages, and --help must not.
+        from Support.formats.share_wire import call  # It needs packages, and --help must not.
 
         responses = (call(server, "Metadata", 12, topics=[{"name": topic}], allowAutoTopicCreation=False)
                      for server in self.cluster.servers if server.is_alive())

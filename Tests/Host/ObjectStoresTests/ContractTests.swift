@@ -9,7 +9,7 @@ import Testing
 import Vocabulary
 
 private let environment: [String: String] = ProcessInfo.processInfo.environment
-/// Set by Tests/Interop/object_store.py.
+/// Set by Tests/Support/servers/object_store.py.
 private let bucketURL: String? =
     environment["AWS_ENDPOINT_URL_S3"] == nil ? nil : environment["NEEDLETAIL_TEST_S3_URL"]
 private let kinds: [String] = bucketURL == nil ? ["file"] : ["file", "s3"]

@@ -1,4 +1,4 @@
-/// Tokens signed with the openssl command, by `SigningKey` in Tests/Interop/identity_provider.py. Unless their
+/// Tokens signed with the openssl command, by `SigningKey` in Tests/Support/servers/identity_provider.py. Unless their
 /// name says otherwise, they have the claims {"sub":"alice","iss":"idp","aud":"kafka","iat":1000,"exp":2000}.
 enum SignedTokens {
     static let keySet: String = """

@@ -3,7 +3,7 @@ import Vocabulary
 
 @testable import Records
 
-/// `Tests/Interop/test_batch_validation.py` reads these encodings, and more, with real clients.
+/// `Tests/Interop/protocol/test_batch_validation.py` reads these encodings, and more, with real clients.
 struct PortableFramingTests {
     private let records = plainRecords(4)
     private var payload: [UInt8] { Array(makeBatch(records)[BatchHeader.byteCount...]) }

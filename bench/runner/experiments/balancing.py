@@ -8,13 +8,13 @@ from collections import Counter
 
 from confluent_kafka.admin import AdminClient
 
-from broker import eventually
-from cluster import metric
 from runner import machine
 from runner.experiment import experiment
 from runner.run import Run
 from runner.table import NEEDLETAIL
 from runner.target import Result, Target
+from Support.broker import eventually
+from Support.cluster import metric
 
 LOAD = "produce --like-client --producers=4"
 TOPIC = "growing"

@@ -5,10 +5,10 @@ from contextlib import closing
 
 from playwright.sync_api import Browser
 
-from browser import Console, chromium
 from runner.experiment import experiment
 from runner.machine import background
 from runner.run import Run
+from Support.clients.browser import Console, chromium
 
 # The route, and text that shows that its data has arrived.
 PAGES = {"": "Broker 3", "topics": "t-00001", "topics?search=t-0999": "t-09990", "topics/t-05000/partitions": "Leader"}

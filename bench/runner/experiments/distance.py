@@ -7,12 +7,12 @@ import time
 from collections.abc import Sequence
 from contextlib import closing
 
-from broker import Broker, eventually
-from faulty_cluster import FaultyCluster, unavailable_reason
-from ports import free_port
 from runner.experiment import experiment
 from runner.machine import background
 from runner.run import Run, Unavailable
+from Support.broker import Broker, eventually
+from Support.faults.faulty_cluster import FaultyCluster, unavailable_reason
+from Support.ports import free_port
 
 RECEIVER = """
 import socket, sys, time

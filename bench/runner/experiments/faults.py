@@ -15,9 +15,6 @@ from pathlib import Path
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
 from kafka.admin import KafkaAdminClient
 
-from cluster import metric
-from ensemble import NeedletailServer
-from faulty_cluster import DAY, FaultyCluster, unavailable_reason
 from runner import BENCH
 from runner.experiment import experiment
 from runner.launcher import Side
@@ -25,7 +22,10 @@ from runner.machine import background
 from runner.run import Options, Run, Unavailable
 from runner.table import KAFKA, Figures, latencies
 from runner.target import Target
-from steady_writers import RecordWriter, SteadyWriter, TransactionWriter
+from Support.cluster import metric
+from Support.ensemble import NeedletailServer
+from Support.faults.faulty_cluster import DAY, FaultyCluster, unavailable_reason
+from Support.models.steady_writers import RecordWriter, SteadyWriter, TransactionWriter
 
 TOPIC = "measured"
 ROLES = ("follower", "leader", "controller")

@@ -11,15 +11,15 @@ from typing import Any
 
 from confluent_kafka import Consumer
 
-import wire
-from broker import eventually
 from runner.experiment import experiment
 from runner.librdkafka import Sender
 from runner.machine import during, timed
 from runner.run import Run
 from runner.table import Figures, latencies
 from runner.target import Target
-from share_wire import GROUP_RESOURCE, Client, Fields, call
+from Support.broker import eventually
+from Support.formats import wire
+from Support.formats.share_wire import GROUP_RESOURCE, Client, Fields, call
 
 OFFSET_COMMIT, HEARTBEAT, TOPIC_RESOURCE = 8, 12, 2
 SUBSCRIPTION = struct.pack(">hi", 0, 1) + wire.string("work") + struct.pack(">i", -1)

@@ -7,9 +7,6 @@ from contextlib import contextmanager
 
 from confluent_kafka.admin import AdminClient
 
-from broker import eventually
-from cluster import Cluster, http_get
-from ensemble import NeedletailServer
 from runner import machine
 from runner.experiment import experiment, pairs
 from runner.librdkafka import PARTITIONS, Sender, paced, read
@@ -18,7 +15,10 @@ from runner.perf_tools import java
 from runner.run import Run
 from runner.table import Figures, latencies
 from runner.target import Target
-from share_wire import call
+from Support.broker import eventually
+from Support.cluster import Cluster, http_get
+from Support.ensemble import NeedletailServer
+from Support.formats.share_wire import call
 
 
 @contextmanager

@@ -10,14 +10,14 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-import wire
-from broker import eventually
-from cluster import Cluster
 from runner.counters import LEVELS, Counters
 from runner.experiment import experiment
 from runner.machine import output
 from runner.run import Run, require
-from share_wire import Client, call
+from Support.broker import eventually
+from Support.cluster import Cluster
+from Support.formats import wire
+from Support.formats.share_wire import Client, call
 
 Steps = Iterator[tuple[int, int]]
 VALUE = os.urandom(1024)

@@ -7,14 +7,14 @@ from functools import partial
 
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 
-from broker import eventually
-from ports import free_port
-from registry import LISTENER, Registry, avro, framed
 from runner.experiment import experiment
 from runner.librdkafka import Sender, native_client
 from runner.machine import output, timed
 from runner.run import Run, require
 from runner.target import Target
+from Support.broker import eventually
+from Support.clients.registry import LISTENER, Registry, avro, framed
+from Support.ports import free_port
 
 FIELDS = {f"field_{index}": "string" if index % 2 else "long" for index in range(20)}
 compact = partial(json.dumps, separators=(",", ":"))

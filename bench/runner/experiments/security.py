@@ -9,9 +9,6 @@ import ssl
 import time
 from dataclasses import replace
 
-from certificates import EC_KEY, RSA_KEY, Authority, TLSConnection
-from ensemble import Ensemble
-from ports import free_port
 from runner import librdkafka
 from runner.experiment import experiment
 from runner.machine import during, timed
@@ -19,6 +16,9 @@ from runner.run import Run
 from runner.scenario import compare
 from runner.table import latencies
 from runner.target import Target
+from Support.ensemble import Ensemble
+from Support.ports import free_port
+from Support.servers.certificates import EC_KEY, RSA_KEY, Authority, TLSConnection
 
 KEYS = {"rsa": RSA_KEY, "ec": EC_KEY}
 HANDSHAKES_PER_SECOND = 500

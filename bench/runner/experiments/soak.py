@@ -15,16 +15,16 @@ from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
 from kazoo.client import KazooClient
 
-import wire
-from administration import result
-from cluster import Cluster, http_get, with_retries
-from ensemble import NeedletailServer
-from http_api import API
 from runner.experiment import experiment
 from runner.machine import proc_field, repeating
 from runner.run import Run
 from runner.table import Figures
-from share_workers import poll, settle, share_consumer
+from Support.clients.administration import result
+from Support.clients.http_api import API
+from Support.clients.share_workers import poll, settle, share_consumer
+from Support.cluster import Cluster, http_get, with_retries
+from Support.ensemble import NeedletailServer
+from Support.formats import wire
 
 TOPIC = "steady"
 SHORT_EXPIRY = {

@@ -5,17 +5,17 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-import object_store
-import tiering
-from broker import eventually
-from cluster import Cluster, metric, write_snapshot
-from object_store import Bucket
 from runner import librdkafka
 from runner.experiment import experiment
 from runner.machine import timed
 from runner.run import Run, Unavailable
 from runner.target import Target
-from wire import Connection, batch
+from Support.broker import eventually
+from Support.cluster import Cluster, metric, write_snapshot
+from Support.features import tiering
+from Support.formats.wire import Connection, batch
+from Support.servers import object_store
+from Support.servers.object_store import Bucket
 
 KEPT = {"remote.storage.enable": "true"}
 EVICTED = KEPT | {"local.retention.bytes": "0", "file.delete.delay.ms": "0"}

@@ -10,10 +10,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import zookeeper_files
-from broker import eventually, needletail
-from ensemble import REFERENCE_CLASSPATH, Ensemble
-from jute import Closed, Session, create_body, text
 from runner.experiment import experiment
 from runner.launcher import Side
 from runner.machine import command_cost, during, output, repeating, timed
@@ -21,6 +17,10 @@ from runner.run import Run, Unavailable
 from runner.scenario import compare, figures_of
 from runner.table import Figures
 from runner.target import Target
+from Support.broker import eventually, needletail
+from Support.ensemble import REFERENCE_CLASSPATH, Ensemble
+from Support.formats import zookeeper_files
+from Support.formats.jute import Closed, Session, create_body, text
 
 ZOOKEEPER = Side("ZooKeeper", Path(REFERENCE_CLASSPATH.split(":")[0]))
 

@@ -1,0 +1,175 @@
+"""`bench/run`: a smoke test of each experiment, its statistics, the page and the scripts that call it."""
+
+import json
+import math
+import os
+import runpy
+import subprocess
+import sys
+from unittest.mock import MagicMock
+
+import pytest
+
+from runner import command, page
+from runner.experiment import catalog
+from runner.experiments import shapes
+from runner.table import BASELINE, CACHING, KAFKA, Table, median_interval, percentile
+from Support.broker import ROOT, binary
+from Support.clients import library
+
+PAGE = "# Title\n<!-- bench/run startup -->\nstale\n<!-- end -->\nprose\n<!-- bench/run tls -->\nkept\n<!-- end -->\n"
+
+
+@pytest.fixture(autouse=True)
+def _restore_binary(monkeypatch):
+    monkeypatch.setenv("NEEDLETAIL", binary())
+
+
+@pytest.mark.parametrize("name", catalog())
+def test_an_experiment_writes_its_figures_and_leaves_no_data(name, tmp_path, capsys):
+    saved, written = tmp_path / "figures.json", tmp_path / "page.md"
+    written.write_text(f"<!-- bench/run {name} -->\n<!-- end -->\n")
+    words = [name, "--smoke", f"--json={saved}", f"--page={written}", f"--directory={tmp_path}"]
+    status = command.main(words + ([f"--library-check={library.PROGRAM}"] if name == "swift-library" else []))
+    errors = capsys.readouterr().err
+    if errors.startswith("Skipped"):
+        pytest.skip(errors.strip())
+    assert status == 0, errors
+    values = [value for line in saved.read_text().splitlines() for value in json.loads(line)["figures"].values()]
+    assert values and all(map(math.isfinite, values))
+    assert "| --- |" in written.read_text()
+    assert set(tmp_path.iterdir()) == {saved, written}
+
+
+def test_only_the_sections_of_finished_experiments_change(tmp_path, capsys):
+    (file := tmp_path / "page.md").write_text(PAGE)
+    words = ["startup", "--smoke", f"--page={file}", f"--baseline={binary()}"]
+    assert command.main([*words, "--property=num.network.threads=many"]) == 1
+    assert file.read_text() == PAGE
+    assert command.main(words) == 0
+    (before, after), text = PAGE.split("stale"), file.read_text()
+    assert text.startswith(before) and text.endswith(after) and "stale" not in text
+    assert all(part in " ".join(text.split()) for part in ("Build: ", "GiB of memory", "Bare fsync loop"))
+    assert "Needletail / baseline" in capsys.readouterr().out and "baseline" not in text
+
+
+def test_a_failed_round_keeps_the_figures_of_the_others(tmp_path, monkeypatch):
+    (tmp_path / "shape-keyed.conf").write_text("command=produce\npartitions=1\nrecord-size=huge\n")
+    (tmp_path / "shape-quiet.conf").write_text("command=produce\npartitions=1\nrate=100\n")
+    monkeypatch.setattr(shapes, "SCENARIOS", tmp_path)
+    (file := tmp_path / "page.md").write_text(PAGE.replace("startup", "shapes"))
+    words = ["shapes", "--smoke", "--shapes=keyed,quiet", "--brokers=1", f"--side=a={binary()}", f"--page={file}"]
+    assert command.main(words) == 1
+    assert "| quiet |" in file.read_text() and "keyed, a: at least one round failed" in file.read_text()
+
+
+def without_packages(words, stdout):
+    return subprocess.run([sys.executable, "-S", "-m", "runner", *words.split()], stdout=stdout, stderr=subprocess.PIPE,
+                          env=os.environ | {"PYTHONPATH": str(ROOT / "bench")}, text=True, check=False)
+
+
+@pytest.mark.parametrize(("words", "text"), [("--list", "failover"), ("failover --help", "--kills")])
+def test_help_needs_no_packages(words, text):
+    done = without_packages(words, subprocess.PIPE)
+    assert done.returncode == 0 and text in done.stdout, done.stderr
+
+
+def test_a_closed_pipe_ends_the_command_quietly():
+    reader, writer = os.pipe()
+    os.close(reader)
+    with open(writer, "w") as pipe:
+        done = without_packages("--list", pipe)
+    assert (done.returncode, done.stderr) == (141, "")
+
+
+def test_a_section_without_an_end_is_refused(tmp_path):
+    (file := tmp_path / "page.md").write_text(PAGE.replace("<!-- end -->\n", "", 1))
+    with pytest.raises(ValueError, match="lacks its line"):
+        page.section_names(file)
+
+
+def test_every_section_of_the_page_has_an_experiment():
+    assert set(command.HEADLINE) <= set(page.section_names(page.PAGE)) <= set(catalog())
+
+
+def test_ratios_pair_the_runs_of_a_round_and_mark_unfair_ones():
+    table = Table()
+    for side, values in {"Needletail": [2, 9, 4], CACHING: [8] * 3, BASELINE: [7] * 3, KAFKA: [1, 2, 8]}.items():
+        for value in values:
+            table.add("bulk", {"MB/s": value, "detail": 1}, side, ["detail"])
+    table.note("bulk", KAFKA, "records failed")
+    table.chart("MB/s")
+    text = table.markdown(for_page=True)
+    assert "| bulk | MB/s | 4 (2 to 9) | 8 | 2 (1 to 8)† | 2 (0.5 to 4.5)† | 4 (1 to 8)† |" in text
+    assert "† bulk, Kafka: records failed." in text and "bar [4, 8, 2]" in text and "detail" not in text
+
+
+def test_percentiles_and_intervals_are_order_statistics():
+    assert [percentile(range(1000, 0, -1), percent) for percent in (0, 50, 99.9, 100)] == [1, 500, 999, 1000]
+    assert [median_interval(range(1, count + 1)) for count in (6, 10, 20)] == [(1, 6), (2, 9), (6, 15)]
+
+
+@pytest.mark.parametrize(("words", "message"), [
+    ("shape", "unknown experiment"), ("tls --rounds 0", "positive integer"), ("tls --seconds nan", "positive number"),
+    ("tls --kills 1", "unrecognized"), ("stalls --faults flood", "unknown fault"), ("tls --property a", "NAME=VALUE"),
+    ("tls --directory /missing", "not a directory"), ("tls --page /missing", "No such file"),
+])
+def test_bad_input_is_refused_before_anything_runs(words, message, capsys):
+    with pytest.raises(SystemExit, match="2"):
+        command.main(words.split())
+    printed = capsys.readouterr()
+    assert message in printed.err and not printed.out
+
+
+@pytest.mark.parametrize(("line", "names", "expected"), [
+    ("beside_kafka --old BIN --rounds 3", "one-broker", {"brokers": [1, 3], "rounds": 3}),
+    ("clients --partitions 1,6 --set debug=a,b", "producers", {"producer_property": ["debug=a,b"]}),
+    ("cluster --only many --partitions 100000 --rate 100MB", "many-partitions", {"partitions": 100_000}),
+    ("console --rounds 80", "console", {"rounds": 80}),
+    ("coordination --servers 3 --clients 64", "znode-throughput znode-memory znode-election", {"servers": [3]}),
+    ("distance --round-trips 0 20 --seconds 1 BIN", "distance", {"round_trips": [0, 20]}),
+    ("groups --broker BIN --only commits,members --seconds 10", "offset-commits group-rebalance", {"seconds": 10}),
+    ("keyed_latency --rate 10", "keyed-latency", {"rate": 10}),
+    ("matrix --dir . --gigabytes 0.5 --touch 0", "matrix startup", {"gigabytes": 0.5}),
+    ("mirror --needletail BIN --records 5", "mirror", {"records": 5}),
+    ("partial_failures stalls --jobs 4 --set a=b --transactions", "stalls", {"jobs": 4, "transactions": True}),
+    ("queues --seconds 10 --rounds 2", "queues queues-java scheduled-tasks", {"rounds": 2}),
+    ("regression --old BIN --new BIN --only set get", "regression", {"workloads": ["set", "get"]}),
+    ("schema_registry BIN --previous BIN", "schema-lookups schema-loading schema-validation", {}),
+    ("security --binary BIN --only idle --only acls --key ec", "tls-memory acls", {"key": "ec"}),
+    ("shapes default keyed --side new=BIN", "shapes", {"shapes": ["default", "keyed"]}),
+    ("soak --minutes 10 --churn topics share", "soak", {"churn": ["topics", "share"]}),
+    ("streams_groups joining failures --only kafka", "streams-joining streams-failures", {"system": "kafka"}),
+    ("swift_library BIN check", "swift-library", {"library_check": "check"}),
+    ("tiered_storage BIN --only read move --delay-ms 0", "tiered-read tiered-move", {"delay_ms": 0}),
+    ("transactions --pid 4711", "transactions", {"pid": 4711}),
+    ("znode_import --znodes 5", "znode-import", {"znodes": 5}),
+])
+def test_a_script_passes_its_flags_to_its_experiments(line, names, expected, monkeypatch):
+    calls, words = [], [word.replace("BIN", binary()) for word in line.split()]
+    monkeypatch.setattr(command, "perform", lambda *arguments: not calls.append(arguments))
+    monkeypatch.setattr(command.signal, "signal", lambda *_: None)
+    monkeypatch.setattr(sys, "argv", words)
+    with pytest.raises(SystemExit, match="0"):
+        runpy.run_path(str(ROOT / f"bench/{words[0]}.py"), run_name="__main__")
+    assert [(call[0].name, call[-1]) for call in calls] == [(name, None) for name in names.split()]
+    assert {name: calls[0][2][name] for name in expected} == expected
+
+
+@pytest.mark.parametrize(("capacity", "percent"), [(2000, 100), (600, 25), (1, 12)])
+def test_a_sustained_rate_is_halved_until_kafka_leaves_cpu_idle(capacity, percent, monkeypatch):
+    idle = [0]
+
+    def bench(words, allow_failure):
+        idle[0] += 1000 * (float(words.rpartition("--rate=")[2].split()[0]) <= capacity)
+        return {"clientBottleneck": False}
+
+    monkeypatch.setattr(shapes.machine, "idle_seconds", lambda: idle[0])
+    assert shapes.fair_percent(MagicMock(bench=bench), "keyed", 100) == percent
+
+
+def test_cpu_steal_during_a_run_is_reported(monkeypatch, capsys):
+    readings = iter([[100] * 8, [150, 100, 120, 123, 100, 100, 100, 107]])
+    monkeypatch.setattr(command.machine, "cpu_ticks", lambda: next(readings))
+    assert command.main(["startup", "--smoke", "--no-page"]) == 0
+    assert "The host took 7% of" in capsys.readouterr().out

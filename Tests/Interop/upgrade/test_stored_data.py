@@ -1,0 +1,133 @@
+"""Data directories written by earlier releases open, and keep their contents through an upgrade."""
+
+import json
+import tarfile
+
+import pytest
+from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient, ConfigResource
+
+from Support.broker import eventually, needletail
+from Support.clients import registry
+from Support.clients.administration import result
+from Support.clients.share_workers import drain, share_consumer
+from Support.cluster import LATEST_VERSION, logged
+from Support.formats.share_wire import call, error
+from Support.releases.stored_data import (
+    ARCHIVES,
+    CLOSING_LOGS,
+    NO_EXPIRY,
+    WITH_ACLS,
+    records_of,
+    schemas_of,
+    security_of,
+    streams_group_of,
+    table_of,
+    use_bucket,
+    znodes_of,
+)
+
+STORED = sorted(ARCHIVES.glob("*.tar.xz"))
+
+
+def check(cluster, manifest):
+    assert {name for name in cluster.topics() if not name.startswith("_")} == manifest["configs"].keys()
+    admin = AdminClient(cluster.client_config())
+    for topic, expected in manifest["configs"].items():
+        found = result(admin.describe_configs([ConfigResource("topic", topic)]))
+        assert {name: found[name].value for name in expected} == expected
+    for topic, expected in manifest["records"].items():
+        assert expected and records_of(cluster, topic) == expected
+    for topic, expected in manifest["tables"].items():
+        assert table_of(cluster, topic) == expected
+    for group, expected in manifest["offsets"].items():
+        assert cluster.committed(group, "records") == expected
+    for server in cluster.servers:
+        assert znodes_of(server.zookeeper) == manifest["znodes"]
+    if "schemas" in manifest:
+        assert schemas_of(cluster) == manifest["schemas"] != []
+    if manifest.get("security"):
+        assert security_of(cluster) == manifest["security"]
+    if manifest.get("streams"):
+        assert streams_group_of(cluster) == manifest["streams"]
+
+
+def test_every_released_format_is_stored():
+    released = {"f3186a8", "719c83e", "f61c61a", "02d5bda", "f3b3b36", "27ef2a5", "672b494", "75c20c1", "level7"}
+    released |= {"07621c0", "2a81d94", "f99db34", "5ad7f61", "level11", "level12", "level13", "level14", "level15"}
+    released |= {"level16", "level17"}
+    assert {archive.name.split("-")[0] for archive in STORED} >= released
+
+
+@pytest.mark.parametrize("archive", sorted(ARCHIVES.rglob("*.tar.xz")), ids=lambda archive: archive.name)
+def test_stored_data_dumps_without_a_problem(archive, tmp_path):
+    with tarfile.open(archive) as tar:
+        tar.extractall(tmp_path)
+    done = needletail("log", "dump", "--quiet", tmp_path)
+    assert done.returncode == 0 and not done.stdout.startswith("0 files"), done.stdout
+
+
+@pytest.mark.parametrize("archive", STORED, ids=lambda archive: archive.name.removesuffix(".tar.xz"))
+def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cluster, archive):
+    with tarfile.open(archive) as tar:
+        manifest = json.load(tar.extractfile("manifest.json"))
+        has_closed_logs = any(name.endswith("/closed-logs") for name in tar.getnames())
+        properties = NO_EXPIRY | (WITH_ACLS if manifest.get("security") else {})
+        cluster = new_cluster(manifest["brokers"], properties | (CLOSING_LOGS if has_closed_logs else {}))
+        tar.extractall(cluster.directory)
+    if "tiered" in manifest["records"]:
+        use_bucket(cluster)
+        cluster.servers[0].properties["remote.storage.restore.retention.ms"] = 3_600_000
+    if "schemas" in manifest:
+        registry.enable(cluster.servers[0])
+        cluster.servers[0].properties["http.api.allow.anonymous"] = "true"
+    cluster.formatted = True
+    cluster.start().wait_in_sync()
+    assert cluster.metadata_version() == manifest.get("metadata.version", 1)
+    if "transactions" in manifest["records"]:
+        # Aborts the open transaction, unless its timeout already did.
+        Producer(cluster.client_config({"transactional.id": "stored"})).init_transactions(30)
+    check(cluster, manifest)
+
+    if manifest.get("metadata.version", 1) < 11:
+        assert error(call(cluster.servers[0], "StreamsGroupHeartbeat", 0, groupId="g")) == "UNSUPPORTED_VERSION"
+
+    if "tiered" in manifest["records"]:
+        warnings = logged(cluster.servers[0], "No earlier restore points are kept")
+        assert bool(warnings) == (manifest["metadata.version"] < 12)
+
+    # The registration of a stopped controller from that release would block the next level.
+    for number in manifest.get("controllers", []):
+        assert "is unregistered" in cluster.tool("cluster", "unregister", number)
+    cluster.finalize()
+    cluster.crash()
+    cluster.start().wait_in_sync()
+    assert cluster.metadata_version() == LATEST_VERSION
+    assert error(call(cluster.servers[0], "StreamsGroupHeartbeat", 0, groupId="")) == "INVALID_REQUEST"
+    check(cluster, manifest)
+
+    if tasks := manifest.get("tasks"):
+        consumer = share_consumer(cluster.client_config(), "workers", "tasks")
+        assert {task.value().decode(): task.delivery_count() for task in drain(consumer, len(tasks))} == tasks
+        consumer.close()
+
+    # A transaction that was still open would hide this record.
+    topic = "transactions" if "transactions" in manifest["records"] else "records"
+    cluster.write(topic, {0: [b"after the upgrade"]})
+    eventually(lambda: cluster.values(topic)[0][-1] == b"after the upgrade", what="the new record")
+
+
+def test_below_level_17_a_lost_cache_keeps_the_directory_unclean(closed_recorded_ports, new_cluster):
+    """After a rollback, the older release would ignore the caching markers of a clean directory."""
+    cluster = new_cluster(3, NO_EXPIRY | WITH_ACLS)
+    with tarfile.open(ARCHIVES / "level16-cluster-stopped.tar.xz") as tar:
+        tar.extractall(cluster.directory)
+    use_bucket(cluster)
+    cluster.formatted = True
+    cluster.start().create("t", [[1, 2]], {"write.caching": "true", "min.insync.replicas": "2"})
+    cluster.write("t", {0: [b"value"]})
+    first, second, _ = cluster.servers
+    eventually(lambda: len(list(first.log_dirs[0].glob(".caches-writes.*"))) == 2)
+    cluster.crash(first, second)
+    first.start(60).stop()
+    assert not (first.log_dirs[0] / ".kafka_cleanshutdown").exists()

@@ -1,0 +1,1 @@
+"""Wrappers of the real clients and of our own tools."""

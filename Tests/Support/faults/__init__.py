@@ -1,0 +1,1 @@
+"""Failing networks, disks, clocks and system calls."""

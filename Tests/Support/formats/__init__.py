@@ -1,0 +1,1 @@
+"""Protocols and files, read and written without a client library."""

@@ -1,0 +1,1 @@
+"""Workloads, and models of what they must read back."""

@@ -1,0 +1,1 @@
+"""Packages, images and the systems that run them."""

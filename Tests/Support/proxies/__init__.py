@@ -1,0 +1,1 @@
+"""Proxies between a client and a server."""

@@ -1,0 +1,1 @@
+"""Data that released versions wrote, and the programs that record it."""

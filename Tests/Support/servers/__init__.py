@@ -1,0 +1,1 @@
+"""Clusters in other layouts, and the servers that brokers talk to."""
