@@ -19,26 +19,18 @@ enum Optimization {
     /// For code that runs per record, batch or request.
     case speed
     /// The same, and other modules can inline its code. Otherwise they call even the operators of `package` types through
-    /// protocol tables, and copy a whole struct to read one field.
+    /// protocol tables, and copy a whole struct to read one field. Only for the broker: the library's modules use `@inlinable`.
     case inlined
     /// For the control plane, and for code whose time goes into fsyncs and round trips.
     case size
-    /// The same without specialized generics, which take half of the compile time. For code off the path of records.
-    case cold
     /// For code that runs once per command.
     case off
-
-    /// These take a sixteenth of the compile time, and such code spends little time in tight loops.
-    private static let loopPasses = "loop-invariant-code-motion,bcopts,arc-sequence-opts,loop-rotate,loop-unroll"
 
     var flags: [String] {
         switch self {
         case .speed: []
-        case .inlined: isRoot ? ["-enable-cmo-everything"] : []
-        case .size: ["-Osize", "-Xllvm", "-sil-disable-pass=\(Self.loopPasses)"]
-        // Without the specializer, capture-prop gives one symbol to a generic closure's copies for different types.
-        // Int64(text) can then run the parser of Int32.
-        case .cold: ["-Osize", "-Xllvm", "-sil-disable-pass=\(Self.loopPasses),generic-specializer,capture-prop"]
+        case .inlined: ["-enable-cmo-everything"]
+        case .size: ["-Osize"]
         case .off: ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"]
         }
     }
@@ -85,10 +77,10 @@ let modules: [Module] = [
     Module("Base/Configuration", optimize: .size, uses: "Vocabulary"),
     Module("Base/Cryptography", optimize: .size, uses: "CCrypto Vocabulary"),
     Module("Base/JSONValues", uses: "CJansson Vocabulary"),
-    Module("Base/Ports", optimize: .inlined),
+    Module("Base/Ports"),
     Module("Base/SystemCalls", uses: "CSystemCalls"),
     Module("Base/TreeUpdates", uses: "HashTreeCollections"),
-    Module("Base/Vocabulary", optimize: .inlined),
+    Module("Base/Vocabulary"),
 
     Module("Protocol/Authentication", optimize: .size, uses: "Cryptography Vocabulary"),
     Module("Protocol/CLZ4", kind: .system(pkgConfig: "liblz4", apt: "liblz4-dev")),
@@ -98,7 +90,7 @@ let modules: [Module] = [
     Module("Protocol/MessageTestSupport", optimize: .off, uses: "Messages Wire"),
     Module("Protocol/Messages", data: "Schemas", uses: "Vocabulary Wire"),
     Module("Protocol/Records", uses: "CChecksums CLZ4 CSnappy CZlib CZstd Vocabulary"),
-    Module("Protocol/Wire", optimize: .inlined, uses: "Vocabulary"),
+    Module("Protocol/Wire", uses: "Vocabulary"),
     Module("Protocol/ZooKeeper", uses: "Vocabulary Wire"),
 
     Module("Storage/CommitLog", uses: "Journal Ports Records Vocabulary"),
@@ -120,9 +112,9 @@ let modules: [Module] = [
     Module("Broker/ClusterAPIs", uses: "BrokerCore BrokerRuntime Configuration HashTreeCollections Messages Metadata Partitions Ports Requests Vocabulary"),
     Module("Broker/CoordinatorRuntime", uses: "BrokerRuntime CommitLog Coordinators Messages Metadata Partitions Records Replication Requests Vocabulary Wire"),
     Module("Broker/Coordinators", uses: "CRegex HeapModule Messages Metadata Vocabulary Wire"),
-    Module("Broker/LogMaintenance", optimize: .cold, uses: "BrokerRuntime CommitLog Configuration CoreProperties HashTreeCollections Metadata Partitions Ports Records Replicas Vocabulary"),
+    Module("Broker/LogMaintenance", optimize: .size, uses: "BrokerRuntime CommitLog Configuration CoreProperties HashTreeCollections Metadata Partitions Ports Records Replicas Vocabulary"),
     Module("Broker/Partitions", optimize: .inlined, uses: "CommitLog HashTreeCollections Journal Metadata Ports Records Vocabulary"),
-    Module("Broker/Principals", optimize: .cold, uses: "Authentication CRegex Cryptography JSONValues Vocabulary"),
+    Module("Broker/Principals", optimize: .size, uses: "Authentication CRegex Cryptography JSONValues Vocabulary"),
     Module("Broker/ProduceFetch", uses: "BrokerCore BrokerRuntime Client CommitLog Configuration Coordinators CoreProperties HashTreeCollections Journal Messages Metadata Partitions Ports Records RemoteLog RemoteReads Replication Requests Vocabulary Wire"),
     Module("Broker/Replicas", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Controller CoreProperties HashTreeCollections Journal Metadata Partitions Ports Records Vocabulary"),
     Module("Broker/Replication", optimize: .inlined, uses: "BrokerRuntime Client CommitLog Configuration CoreProperties HashTreeCollections Journal Messages Metadata Partitions Ports Records Requests Vocabulary Wire"),
@@ -130,12 +122,12 @@ let modules: [Module] = [
 
     Module("Features/Balancing/BalancePlanner", uses: "Metadata Vocabulary"),
     Module("Features/Balancing/Balancing", optimize: .size, uses: "BalancePlanner Configuration CoreProperties HashTreeCollections Messages Metadata Vocabulary"),
-    Module("Features/Balancing/BalancingAPIs", optimize: .cold, uses: "BalancePlanner Balancing BrokerCore BrokerRuntime CommitLog Configuration CoreProperties HashTreeCollections Messages Metadata Partitions Replicas Requests Vocabulary"),
+    Module("Features/Balancing/BalancingAPIs", optimize: .size, uses: "BalancePlanner Balancing BrokerCore BrokerRuntime CommitLog Configuration CoreProperties HashTreeCollections Messages Metadata Partitions Replicas Requests Vocabulary"),
     Module("Features/Balancing/BalancingAdmin", optimize: .off, uses: "Admin BalancePlanner Balancing Client Configuration Messages Metadata Vocabulary"),
     Module("Features/Groups/GroupAPIs", uses: "BrokerCore BrokerRuntime Client CommitLog Configuration CoordinatorRuntime Coordinators Groups HashTreeCollections Messages Metadata Partitions Records Replication Requests Vocabulary Wire"),
     Module("Features/Groups/Groups", uses: "Configuration Coordinators CoreProperties HashTreeCollections HeapModule Messages Metadata Vocabulary Wire"),
-    Module("Features/Health/HealthChecks", optimize: .cold, uses: "BrokerRuntime Configuration Consensus Controller CoreProperties HashTreeCollections Metadata MetadataLog Partitions Peers Ports Quorum Vocabulary"),
-    Module("Features/Health/LinkMonitoring", optimize: .cold, uses: "BrokerCore BrokerRuntime HashTreeCollections Messages Metadata Partitions Replication Requests Vocabulary"),
+    Module("Features/Health/HealthChecks", optimize: .size, uses: "BrokerRuntime Configuration Consensus Controller CoreProperties HashTreeCollections Metadata MetadataLog Partitions Peers Ports Quorum Vocabulary"),
+    Module("Features/Health/LinkMonitoring", optimize: .size, uses: "BrokerCore BrokerRuntime HashTreeCollections Messages Metadata Partitions Replication Requests Vocabulary"),
     Module("Features/Queues/ShareAPIs", uses: "BrokerCore BrokerRuntime Client CommitLog Configuration CoordinatorRuntime Coordinators CoreProperties GroupAPIs Groups HashTreeCollections LogMaintenance Messages Metadata Partitions Records RemoteLog RemoteReads Replicas Replication Requests Shares Vocabulary Wire"),
     Module("Features/Queues/Shares", uses: "Configuration Coordinators CoreProperties HashTreeCollections HeapModule Messages Metadata Vocabulary Wire"),
     Module("Features/Schemas/AvroSchemas", uses: "JSONValues SchemaModel Vocabulary"),
@@ -146,20 +138,20 @@ let modules: [Module] = [
     Module("Features/Schemas/SchemaAPIs", uses: "BrokerCore BrokerRuntime Client CommitLog Configuration CoreProperties Cryptography HashTreeCollections Messages Metadata Partitions ProduceFetch Records Replicas Replication Requests SchemaConfiguration SchemaModel SchemaRegistry Schemas Vocabulary"),
     Module("Features/Schemas/SchemaConfiguration", optimize: .size, uses: "Configuration CoreProperties HashTreeCollections Metadata Vocabulary"),
     Module("Features/Schemas/SchemaModel"),
-    Module("Features/Schemas/SchemaRegistry", uses: "Cryptography HashTreeCollections JSONValues Messages SchemaModel Schemas TreeUpdates Vocabulary"),
+    Module("Features/Schemas/SchemaRegistry", optimize: .size, uses: "Cryptography HashTreeCollections JSONValues Messages SchemaModel Schemas TreeUpdates Vocabulary"),
     Module("Features/Schemas/Schemas", uses: "AvroSchemas JSONSchemas ProtobufSchemas SchemaModel"),
     Module("Features/Security/SecurityAPIs", optimize: .off, uses: "Authentication BrokerCore BrokerRuntime Configuration Cryptography Messages Metadata Replicas Requests SecurityConfiguration Vocabulary"),
     Module("Features/Security/SecurityConfiguration", optimize: .off, uses: "Configuration TLS"),
     Module("Features/Telemetry/ClientAPIs", optimize: .off, uses: "BrokerCore BrokerRuntime Configuration Messages Metadata Partitions Records Replicas Requests Telemetry Vocabulary"),
-    Module("Features/Telemetry/Telemetry", optimize: .cold, uses: "Configuration Coordinators HashTreeCollections HeapModule JSONValues Messages Metadata ProtobufSchemas Records Vocabulary"),
+    Module("Features/Telemetry/Telemetry", optimize: .size, uses: "Configuration Coordinators HashTreeCollections HeapModule JSONValues Messages Metadata ProtobufSchemas Records Vocabulary"),
     Module("Features/Tiering/BackupAdmin", optimize: .off, uses: "Admin Client Configuration CoreProperties Messages Metadata Records SchemaClient SchemaRegistry Vocabulary"),
     Module("Features/Tiering/RemoteLog", optimize: .size, uses: "CommitLog Configuration CoreProperties HashTreeCollections Metadata Ports Records StoreConfiguration Vocabulary"),
     Module("Features/Tiering/RemoteReads", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Metadata Partitions Ports Records RemoteLog Requests Vocabulary"),
-    Module("Features/Tiering/RemoteTransfers", optimize: .cold, uses: "BrokerRuntime CommitLog Configuration CoreProperties HashTreeCollections LogMaintenance Metadata Partitions Ports Records RemoteLog RemoteReads Replicas Replication Requests Vocabulary"),
-    Module("Features/Tiering/Tiering", optimize: .cold, uses: "BrokerCore BrokerRuntime CommitLog Configuration Coordination Cryptography GroupAPIs HashTreeCollections Messages Metadata Partitions Ports RemoteLog RemoteReads RemoteTransfers Replicas Replication Requests TransactionAPIs Vocabulary ZnodeArchive Znodes"),
+    Module("Features/Tiering/RemoteTransfers", optimize: .size, uses: "BrokerRuntime CommitLog Configuration CoreProperties HashTreeCollections LogMaintenance Metadata Partitions Ports Records RemoteLog RemoteReads Replicas Replication Requests Vocabulary"),
+    Module("Features/Tiering/Tiering", optimize: .size, uses: "BrokerCore BrokerRuntime CommitLog Configuration Coordination Cryptography GroupAPIs HashTreeCollections Messages Metadata Partitions Ports RemoteLog RemoteReads RemoteTransfers Replicas Replication Requests TransactionAPIs Vocabulary ZnodeArchive Znodes"),
     Module("Features/Transactions/TransactionAPIs", uses: "BrokerCore BrokerRuntime CommitLog Configuration CoordinatorRuntime Coordinators HashTreeCollections Messages Metadata Partitions Records Replicas Replication Requests Transactions Vocabulary Wire"),
     Module("Features/Transactions/Transactions", uses: "Configuration Coordinators HashTreeCollections Messages Metadata Vocabulary Wire"),
-    Module("Features/Znodes/ZnodeArchive", optimize: .cold, uses: "CSnappy CZlib Coordination Vocabulary"),
+    Module("Features/Znodes/ZnodeArchive", optimize: .size, uses: "CSnappy CZlib Coordination Vocabulary"),
     Module("Features/Znodes/Znodes", uses: "Authentication BrokerCore BrokerRuntime CCrypto Configuration Consensus Coordination Cryptography HashTreeCollections Metadata MetadataLog Partitions Peers Quorum Vocabulary Wire ZooKeeper"),
 
     Module("Host/CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
@@ -176,7 +168,7 @@ let modules: [Module] = [
     Module("Server/CAssets", kind: .c, data: "console report openapi.json"),
     Module("Server/CSearch", kind: .c),
     Module("Server/Server", optimize: .off, uses: "Assembly Authentication BrokerCore BrokerRuntime CLinux CommitLog ConfigSources Configuration CoreProperties Cryptography HTTPClients HTTPServing Host Logging Messages Metadata MetadataLog ObjectStores Partitions Platform Ports Principals Replicas SchemaConfiguration SecurityConfiguration StoreConfiguration TLS Telemetry Vocabulary Znodes"),
-    Module("Server/WebConsole", optimize: .cold, uses: "Admin Authentication BalancePlanner Balancing BalancingAdmin BrokerCore BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Configuration Coordination CoreProperties Cryptography HTTPClients HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions Platform Records SchemaAPIs SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares Telemetry Vocabulary Wire Znodes"),
+    Module("Server/WebConsole", optimize: .size, uses: "Admin Authentication BalancePlanner Balancing BalancingAdmin BrokerCore BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Configuration Coordination CoreProperties Cryptography HTTPClients HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions Platform Records SchemaAPIs SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares Telemetry Vocabulary Wire Znodes"),
 
     Module("Clients/Admin", optimize: .off, uses: "Client Messages Records Vocabulary Wire"),
     Module("Clients/Client", optimize: .size, uses: "Authentication Cryptography Messages Records Vocabulary Wire ZooKeeper"),
@@ -186,7 +178,7 @@ let modules: [Module] = [
     Module("Clients/Needletail", uses: "Admin Authentication Client ClientSessions ClientSockets Logging Messages Platform Records TLS Vocabulary Wire ZooKeeper"),
     Module("Clients/NeedletailLifecycle", uses: "Needletail ServiceLifecycle"),
     Module("Clients/NeedletailMetrics", uses: "CoreMetrics Needletail"),
-    Module("Clients/PlacementAdmin", optimize: .cold, uses: "Admin Client Messages Metadata Vocabulary Wire"),
+    Module("Clients/PlacementAdmin", optimize: .size, uses: "Admin Client Messages Metadata Vocabulary Wire"),
     Module("Clients/SchemaClient", optimize: .size, uses: "Admin Client ClientRuntime JSONValues Messages Records SchemaModel SchemaRegistry Schemas Vocabulary"),
     Module("Clients/SecurityAdmin", optimize: .off, uses: "Admin Authentication Client Cryptography Messages Metadata Vocabulary"),
 
@@ -197,7 +189,7 @@ let modules: [Module] = [
     Module("Tools/CommandSupport", optimize: .off, uses: "Admin ArgumentParser Authentication Client ClientRuntime ClientSessions ClientSockets ConfigSources Configuration CoreProperties JSONValues Messages Metadata Records SecurityAdmin TLS Vocabulary Wire ZooKeeper"),
     Module("Tools/MirrorCopy", uses: "Admin Client Messages Records Vocabulary Wire"),
     Module("Tools/MirrorTool", optimize: .off, uses: "Admin ArgumentParser Assembly BrokerRuntime Client ClientRuntime CommandSupport ConfigSources Configuration Coordinators CoreProperties HTTPServing Host JSONValues Messages Metadata MirrorCopy Platform Records SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares TLS Vocabulary Wire"),
-    Module("Tools/QueueTool", optimize: .cold, uses: "Admin ArgumentParser CLinux Client ClientRuntime ClientSessions CommandSupport Configuration CoreProperties JSONValues Messages Metadata Records Shares Vocabulary"),
+    Module("Tools/QueueTool", optimize: .off, uses: "Admin ArgumentParser CLinux Client ClientRuntime ClientSessions CommandSupport Configuration CoreProperties JSONValues Messages Metadata Records Shares Vocabulary"),
     Module("Tools/SchemaGenerator", optimize: .off),
     Module("Tools/SchemaTool", optimize: .off, uses: "ArgumentParser Client ClientRuntime CommandSupport JSONValues Records SchemaClient SchemaModel Schemas Vocabulary"),
     Module("Tools/needletail", kind: .program, optimize: .off, uses: "Admin ArgumentParser Assembly Authentication BackupAdmin BalancePlanner Balancing BalancingAdmin BenchTool BrokerRuntime CLinux CVersion Client ClientRuntime ClientSessions CommandSupport CommitLog ConfigSources Configuration Coordination Cryptography HTTPClients Host JSONValues Logging Messages Metadata MetadataLog MirrorTool ObjectStores PlacementAdmin Platform Ports Principals QueueTool Records RemoteLog SchemaTool SecurityAdmin Server TLS Telemetry Vocabulary WebConsole Wire ZnodeArchive ZooKeeper"),
@@ -256,20 +248,20 @@ let products: [String: (package: String, dependency: Package.Dependency)] = {
     ]
 }()
 
-/// False while an application builds the library.
-let isRoot: Bool = {
+/// An application that uses the library may set the same variables for its own purposes. This decides only which
+/// targets exist and which values are errors, never how a target is compiled.
+let ownsEnvironment: Bool = {
     let current = getcwd(nil, 0)
     defer { free(current) }
     return current.map { (String(cString: $0) + "/").hasPrefix(Context.packageDirectory + "/") } ?? false
 }()
 
-/// A package that depends on this one may use the same names for its own purposes, and can only select the library.
-func buildVariable(_ name: String) -> String? {
-    Context.environment[name].flatMap { isRoot || name != "CANARIES" && $0 == "Needletail" ? $0 : nil }
+func moduleSelection(_ variable: String) -> String? {
+    Context.environment[variable].flatMap { ownsEnvironment || $0 == "Needletail" ? $0 : nil }
 }
 
 let wanted: Set<String> = {
-    guard let list = buildVariable("MODULES") ?? buildVariable("ROOMS") else { return Set(modules.map(\.name)) }
+    guard let list = moduleSelection("MODULES") ?? moduleSelection("ROOMS") else { return Set(modules.map(\.name)) }
     var open = list.split(separator: ",").map(String.init)
     for name in open where !modulesByName.keys.contains(name) && !tests.contains(where: { $0.name == name + "Tests" }) {
         fatalError("Unknown module \(name) in MODULES. Choose from: \(modules.map(\.name).joined(separator: ", ")).")
@@ -285,10 +277,10 @@ let wanted: Set<String> = {
 
 /// Planted bugs, which the simulator must find.
 let canaries: [SwiftSetting] =
-    switch buildVariable("CANARIES")?.lowercased() ?? "" {
-    case "": [.define("CANARIES", .when(configuration: .debug))]
+    switch Context.environment["CANARIES"]?.lowercased() ?? "" {
     case "1", "true", "yes", "on": [.define("CANARIES")]
     case "0", "false", "no", "off": []
+    case let value where value.isEmpty || !ownsEnvironment: [.define("CANARIES", .when(configuration: .debug))]
     default: fatalError("Set CANARIES to 1 (compile the planted bugs in) or 0 (leave them out).")
     }
 
@@ -319,7 +311,6 @@ let staticLink = LinkerSetting.unsafeFlags(
     .when(configuration: .release))
 
 /// `.inlined` modules export their specializations of the standard library, of which other objects have equal copies.
-/// An application is spared this flag, and so the library is not inlined there.
 let inlinedLink = LinkerSetting.unsafeFlags(["-Xlinker", "--allow-multiple-definition"], .when(platforms: [.linux], configuration: .release))
 
 /// See Sources/Tools/CSingleThread.
@@ -355,7 +346,7 @@ let nonatomicLink = LinkerSetting.unsafeFlags(["retain", "release", "retain_n", 
     case .library:
         return .target(
             name: name, dependencies: dependencies, path: path, exclude: module.data, swiftSettings: swiftSettings,
-            linkerSettings: module.optimization == .inlined && isRoot ? [inlinedLink] : nil)
+            linkerSettings: module.optimization == .inlined ? [inlinedLink] : nil)
     case .program:
         return .executableTarget(
             name: name, dependencies: dependencies, path: path, swiftSettings: swiftSettings,

@@ -36,6 +36,11 @@ def test_the_library_needs_no_broker_dependency_and_reaches_the_system_through_o
     assert [path.name for path in files if re.search(r"import Glibc\b", path.read_text())] == ["SystemCalls.swift"]
 
 
+def test_an_application_gets_no_unsupported_compiler_or_linker_flag(targets):
+    settings = str([targets[name]["settings"] for name in closure(targets, "Needletail") & targets.keys()])
+    assert "-module-alias" in settings and "-enable-cmo" not in settings and "-Xlinker" not in settings
+
+
 @pytest.mark.parametrize("product", ["needletail", "Needletail"])
 def test_only_the_adapters_compile_their_packages(targets, product):
     adapters = closure(targets, "NeedletailLifecycle") | closure(targets, "NeedletailMetrics")

@@ -11,10 +11,10 @@ from Support.broker import ROOT
 
 @pytest.fixture
 def manifest(tmp_path):
-    def load(**variables):
+    def load(directory=ROOT, **variables):
         env = {name: value for name, value in os.environ.items() if name not in ("CANARIES", "MODULES", "ROOMS")}
         command = ["swift", "package", "--scratch-path", tmp_path, "dump-package"]
-        done = subprocess.run(command, cwd=ROOT, env=env | variables, capture_output=True, text=True, check=True)
+        done = subprocess.run(command, cwd=directory, env=env | variables, capture_output=True, text=True, check=True)
         return json.loads(done.stdout)
 
     return load
@@ -70,3 +70,17 @@ def test_a_dependent_package_may_use_the_same_variables(tmp_path):
     env = os.environ | {"MODULES": "gcc/12", "CANARIES": "eu-west"}
     command = ["swift", "package", "show-dependencies"]
     assert "needletail" in subprocess.check_output(command, cwd=tmp_path, env=env, text=True)
+
+
+def test_the_targets_do_not_depend_on_the_working_directory(manifest, tmp_path):
+    def targets(prelude):
+        text = (ROOT / "Package.swift").read_text()
+        (tmp_path / "Package.swift").write_text(text.replace("#endif\n", f"#endif\n{prelude}\n", 1))
+        return manifest(tmp_path, CANARIES="1")["targets"]
+
+    assert targets('_ = chdir("/")') == targets("")
+
+
+def test_no_optimizer_pass_is_switched_off(manifest):
+    settings = json.dumps(manifest()["targets"])
+    assert "-Osize" in settings and "-Xllvm" not in settings

@@ -93,9 +93,11 @@ extension Disk {
 }
 
 /// A file known to its `Disk`; never reused while the process lives.
+@usableFromInline
 package struct FileID: Hashable, Sendable {
-    package let value: Int
-    package init(_ value: Int) { self.value = value }
+    @usableFromInline package let value: Int
+    @inlinable package init(_ value: Int) { self.value = value }
+    @inlinable package static func == (a: FileID, b: FileID) -> Bool { a.value == b.value }
 }
 
 package enum OpenMode: Sendable { case existing, create, createNew }

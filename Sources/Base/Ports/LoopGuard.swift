@@ -1,4 +1,5 @@
 /// In debug builds, traps if a data loop or the control loop makes a call that can wait for a disk.
+@usableFromInline
 package enum LoopGuard {
     #if DEBUG
         @TaskLocal private static var isOnLoop: Bool = false

@@ -193,8 +193,9 @@ package enum Canary: UInt8, CaseIterable, Sendable {
 #else
 /// The program that people run has no planted bugs: where one is asked for, the answer is compiled in.
 @dynamicMemberLookup
+@usableFromInline
 package enum Canary {
-    package struct Absent {
+    @usableFromInline package struct Absent {
         @inlinable @inline(__always) package init() {}
         @inlinable @inline(__always) package var isChosen: Bool { false }
     }

@@ -1,6 +1,7 @@
 /// Kafka's error codes, by their names; what goes into every response's `errorCode`.
 ///
 /// Where one is answered its scope must be clear: a partition, a request, or the connection.
+@usableFromInline
 package enum ErrorCode: Int16, Error, Sendable, CaseIterable {
     case unknownServerError = -1
     case none = 0

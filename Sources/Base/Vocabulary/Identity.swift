@@ -1,12 +1,13 @@
 /// A broker's `node.id`; -1 stands for none.
+@usableFromInline
 package struct BrokerID: Hashable, Comparable, Sendable, ExpressibleByIntegerLiteral, CustomStringConvertible {
-    package let value: Int32
+    @usableFromInline package let value: Int32
 
     @inlinable package init(_ value: Int32) { self.value = value }
     @inlinable package init(integerLiteral value: Int32) { self.value = value }
 
     @inlinable package static var none: BrokerID { BrokerID(-1) }
-    package var description: String { String(value) }
+    @usableFromInline package var description: String { String(value) }
 
     // The synthesized operator cannot be inlined in other modules.
     @inlinable package static func == (a: BrokerID, b: BrokerID) -> Bool { a.value == b.value }
@@ -14,26 +15,27 @@ package struct BrokerID: Hashable, Comparable, Sendable, ExpressibleByIntegerLit
 }
 
 /// A partition by name: `orders-0`, the name of its directory too.
+@usableFromInline
 package struct TopicPartition: Hashable, Comparable, Sendable, CustomStringConvertible {
-    package let topic: String
-    package let partition: Int32
+    @usableFromInline package let topic: String
+    @usableFromInline package let partition: Int32
 
     @inlinable package init(topic: String, partition: Int32) {
         self.topic = topic
         self.partition = partition
     }
 
-    package var description: String { "\(topic)-\(partition)" }
+    @usableFromInline package var description: String { "\(topic)-\(partition)" }
 
-    package static func < (a: TopicPartition, b: TopicPartition) -> Bool {
+    @usableFromInline package static func < (a: TopicPartition, b: TopicPartition) -> Bool {
         a.topic.exact == b.topic.exact ? a.partition < b.partition : a.topic.exact < b.topic.exact
     }
 
-    package static func == (a: TopicPartition, b: TopicPartition) -> Bool {
+    @usableFromInline package static func == (a: TopicPartition, b: TopicPartition) -> Bool {
         a.partition == b.partition && a.topic.exact == b.topic.exact
     }
 
-    package func hash(into hasher: inout Hasher) {
+    @usableFromInline package func hash(into hasher: inout Hasher) {
         hasher.combine(topic.exact)
         hasher.combine(partition)
     }
@@ -41,9 +43,10 @@ package struct TopicPartition: Hashable, Comparable, Sendable, CustomStringConve
 
 /// 128 bits that name a topic for good, also after one of the same name replaced it (KIP-516). Also used for
 /// directory ids and cluster ids. Written as 22 characters of url-safe base64 without padding, as Kafka does.
+@usableFromInline
 package struct UUID128: Hashable, Comparable, Sendable, CustomStringConvertible {
-    package let high: UInt64
-    package let low: UInt64
+    @usableFromInline package let high: UInt64
+    @usableFromInline package let low: UInt64
 
     @inlinable package init(high: UInt64, low: UInt64) {
         self.high = high
@@ -53,7 +56,7 @@ package struct UUID128: Hashable, Comparable, Sendable, CustomStringConvertible 
     @inlinable package static func == (a: UUID128, b: UUID128) -> Bool { a.high == b.high && a.low == b.low }
 
     /// All bits zero: no topic.
-    package static let zero = UUID128(high: 0, low: 0)
+    @inlinable package static var zero: UUID128 { UUID128(high: 0, low: 0) }
     /// Kafka's id of the metadata log's topic, `__cluster_metadata`.
     package static let metadataTopic = UUID128(high: 0, low: 1)
 
@@ -73,8 +76,10 @@ package struct UUID128: Hashable, Comparable, Sendable, CustomStringConvertible 
         self.init(high: bytes[0..<8].reduce(0) { $0 << 8 | UInt64($1) }, low: bytes[8..<16].reduce(0) { $0 << 8 | UInt64($1) })
     }
 
+    @usableFromInline
     package var description: String { Base64.encode(withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) { Array($0) }, alphabet: .url) }
 
+    @usableFromInline
     package static func < (a: UUID128, b: UUID128) -> Bool { a.high == b.high ? a.low < b.low : a.high < b.high }
 }
 

@@ -1,20 +1,21 @@
-import Synchronization
+public import Synchronization
 
 /// Like `AtomicLazyReference`, whose loads are not specialized and take 770 instructions each.
+@usableFromInline
 package struct LazyReference<Instance: AnyObject & Sendable>: ~Copyable, Sendable {
-    private let address: Atomic<UInt> = Atomic(0)
+    @usableFromInline let address: Atomic<UInt> = Atomic(0)
 
-    package init() {}
+    @inlinable package init() {}
 
     deinit { Self.instance(at: address.load(ordering: .acquiring))?.release() }
 
-    package func load() -> Instance? {
+    @inlinable package func load() -> Instance? {
         Self.instance(at: address.load(ordering: .acquiring))?.takeUnretainedValue()
     }
 
     /// Needs no retain, because the instance is never replaced.
     @inline(__always)
-    package func read<Value>(_ body: (Instance) -> Value) -> Value? {
+    @inlinable package func read<Value>(_ body: (Instance) -> Value) -> Value? {
         Self.instance(at: address.load(ordering: .acquiring))?._withUnsafeGuaranteedRef(body)
     }
 
@@ -29,7 +30,7 @@ package struct LazyReference<Instance: AnyObject & Sendable>: ~Copyable, Sendabl
         return first.takeUnretainedValue()
     }
 
-    private static func instance(at address: UInt) -> Unmanaged<Instance>? {
+    @inlinable static func instance(at address: UInt) -> Unmanaged<Instance>? {
         guard let pointer = UnsafeRawPointer(bitPattern: address) else { return nil }
         return Unmanaged.fromOpaque(pointer)
     }

@@ -1,12 +1,13 @@
 /// Now, by both clocks.
+@usableFromInline
 package struct Moment: Sendable {
-    package let instant: Instant
+    @usableFromInline package let instant: Instant
     /// While the wall clock is in doubt, the latest plausible time. For stamping and validating.
-    package let timestamp: Timestamp
+    @usableFromInline package let timestamp: Timestamp
     /// The earliest plausible time. Use it to decide that something has expired or is due.
-    package let expiryTime: Timestamp
+    @usableFromInline package let expiryTime: Timestamp
 
-    package init(instant: Instant, timestamp: Timestamp, expiryTime: Timestamp? = nil) {
+    @inlinable package init(instant: Instant, timestamp: Timestamp, expiryTime: Timestamp? = nil) {
         self.instant = instant
         self.timestamp = timestamp
         self.expiryTime = expiryTime ?? timestamp

@@ -1,12 +1,13 @@
 /// A small fast generator (SplitMix64) with one word of state: the same seed gives the same numbers for ever.
 ///
 /// Not for secrets. Source: Steele, Lea, Flood, "Fast splittable pseudorandom number generators" (2014).
+@usableFromInline
 package struct SeededGenerator: RandomNumberGenerator, Sendable {
-    private var state: UInt64
+    @usableFromInline var state: UInt64
 
     package init(seed: UInt64) { state = seed }
 
-    package mutating func next() -> UInt64 {
+    @inlinable package mutating func next() -> UInt64 {
         state &+= 0x9E37_79B9_7F4A_7C15
         var mixed = state
         mixed = (mixed ^ mixed >> 30) &* 0xBF58_476D_1CE4_E5B9

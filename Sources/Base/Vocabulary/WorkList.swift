@@ -1,24 +1,25 @@
 /// A list that is filled and taken over and over. Two arrays take turns, so that neither is allocated again.
+@usableFromInline
 package struct WorkList<Element> {
-    private static var keptCapacityMax: Int { 4096 }
+    @inlinable static var keptCapacityMax: Int { 4096 }
 
-    package private(set) var elements: [Element] = []
-    private var taken: [Element] = []
+    @usableFromInline package internal(set) var elements: [Element] = []
+    @usableFromInline var taken: [Element] = []
 
-    package init() {}
+    @inlinable package init() {}
 
-    package var isEmpty: Bool { elements.isEmpty }
+    @inlinable package var isEmpty: Bool { elements.isEmpty }
 
-    package mutating func append(_ element: Element) { elements.append(element) }
+    @inlinable package mutating func append(_ element: Element) { elements.append(element) }
 
     /// The elements stay alive until the next `take` or `release`.
-    package mutating func take() -> [Element] {
+    @inlinable package mutating func take() -> [Element] {
         release()
         swap(&elements, &taken)
         return taken
     }
 
-    package mutating func release() {
+    @inlinable package mutating func release() {
         if !taken.isEmpty { taken.removeAll(keepingCapacity: taken.capacity <= Self.keptCapacityMax) }
     }
 }
