@@ -36,6 +36,11 @@ def test_each_row_lists_exactly_what_its_module_imports():
             assert imports & known == uses - {"CSingleThread"}, path
 
 
+def test_only_the_simulator_can_activate_a_planted_bug():
+    activates = re.compile(r"\bCanary\s*\.choose|extension Canary\b")
+    assert [path for path in USES if activates.search(source(path))] == ["Tools/simulate"]
+
+
 def test_no_module_uses_a_higher_layer():
     def height(path):
         return LAYERS.get(path.split("/")[0], 5)

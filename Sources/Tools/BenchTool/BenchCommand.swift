@@ -30,6 +30,11 @@ package struct BenchCommand: ParsableCommand {
               needletail bench disk /var/lib/needletail
             """,
         subcommands: [BenchProduce.self, BenchConsume.self, BenchEndToEnd.self, BenchRunCommand.self, BenchCapacity.self, BenchQueue.self, BenchZnode.self, BenchCompare.self, BenchReportCommand.self, BenchDisk.self])
+
+    /// Whether `command` is a subcommand that takes measurements.
+    package static func measures(_ command: any ParsableCommand) -> Bool {
+        !(command is BenchReportCommand) && configuration.subcommands.contains { $0 == type(of: command) }
+    }
 }
 
 struct BenchProduce: ParsableCommand {

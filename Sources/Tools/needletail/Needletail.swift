@@ -1,4 +1,5 @@
 import ArgumentParser
+import BenchTool
 import CLinux
 import CVersion
 import ClientRuntime
@@ -31,6 +32,11 @@ struct Needletail: ParsableCommand {
         }
         do {
             var command = try parseAsRoot(separatingProperties(arguments.dropFirst()))
+            #if DEBUG
+                if BenchCommand.measures(command) {
+                    complain("warning: this is a debug build, which is not for measuring; build with -c release")
+                }
+            #endif
             try command.run()
         } catch {
             if error is ArchiveError { exit(withError: Failure.failed("\(error)")) }

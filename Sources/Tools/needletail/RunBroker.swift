@@ -18,6 +18,10 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
     let audit = openAuditLog(properties, format: options.format)
     let logger = Logger(label: "needletail") { _ in AuditLogHandler(sink, threshold: threshold, audit: audit)
     }
+    #if DEBUG
+        logger.warning(
+            "This is a debug build, which is not for measuring or production. Build with -c release.")
+    #endif
     ThreadStarter.install(logger: logger)
     let running = Mutex<Node?>(nil)
     let code = Atomic(EXIT_SUCCESS)
