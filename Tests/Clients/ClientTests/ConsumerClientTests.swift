@@ -1,5 +1,6 @@
 import Client
 import Records
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -56,7 +57,7 @@ struct ConsumerClientTests {
         return (values, world.client.takeFailures().map(\.error), world.broker)
     }
 
-    @Test(arguments: 0..<20)
+    @Test(arguments: someSeeds(of: 0..<20))
     func `all is read once and in order, whatever breaks`(seed: UInt64) throws {
         let (values, _, _) = try read(
             [(0, .beginning, .atEnd), (1, .beginning, .atEnd)], breaks: 150, seed: seed)

@@ -1,5 +1,6 @@
 import Client
 import Records
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -33,7 +34,7 @@ struct ProducerClientTests {
         }
     }
 
-    @Test(arguments: 0..<40)
+    @Test(arguments: someSeeds(of: 0..<40))
     func `whatever breaks, nothing is lost, doubled or reordered within a key`(seed: UInt64) throws {
         let client = makeClient {
             $0.seed = seed

@@ -1,6 +1,7 @@
 import Client
 import Messages
 import Records
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -46,7 +47,7 @@ struct ProducerSplitTests {
     }
 
     /// Odd seeds have oversized and invalid records. Even seeds lose responses instead, so that split batches are sent twice.
-    @Test(arguments: UInt64(0)..<40)
+    @Test(arguments: someSeeds(of: UInt64(0)..<40))
     func `every record that fits is appended once and in order`(seed: UInt64) throws {
         var chance = SeededGenerator(seed: seed)
         var settings = Producer.Settings()

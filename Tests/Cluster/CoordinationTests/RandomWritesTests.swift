@@ -1,4 +1,5 @@
 import HashTreeCollections
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -9,7 +10,7 @@ struct RandomWritesTests {
     private static let names = ["a", "b", "c"]
     private static let secret = Identity(scheme: "digest", id: "bob:hash")
 
-    @Test(arguments: UInt64(1)...30)
+    @Test(arguments: someSeeds(of: UInt64(1)...30))
     func `the tree is what a plain dictionary makes of the same commands`(seed: UInt64) throws {
         var chance = SeededGenerator(seed: seed)
         var station = Station()
@@ -34,7 +35,7 @@ struct RandomWritesTests {
         #expect(model.nodes.count > 4, "seed \(seed) left nothing")
     }
 
-    @Test(arguments: UInt64(1)...30)
+    @Test(arguments: someSeeds(of: UInt64(1)...30))
     func `a leader that loses its decisions decides as one that never made them`(seed: UInt64) throws {
         var chance = SeededGenerator(seed: seed)
         var station = Station()
@@ -59,7 +60,7 @@ struct RandomWritesTests {
         try Self.expectEqual(station.coordination, committed)
     }
 
-    @Test(arguments: UInt64(1)...20)
+    @Test(arguments: someSeeds(of: UInt64(1)...20))
     func `replaying the log elsewhere, or reading a snapshot, gives the same state`(seed: UInt64) throws {
         var chance = SeededGenerator(seed: seed)
         var station = Station()

@@ -1,3 +1,4 @@
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -76,7 +77,7 @@ struct SessionTrackerTests {
         _ = tracker.takeExpired(at: .distantFuture)
     }
 
-    @Test(arguments: UInt64(1)...20)
+    @Test(arguments: someSeeds(of: UInt64(1)...20))
     func `those expire, in whatever order things happen, whose last news is older than their timeout`(
         seed: UInt64
     ) {

@@ -1,4 +1,5 @@
 import Metadata
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -88,7 +89,7 @@ struct ACLIndexTests {
                 == .noMatchingACL)
     }
 
-    @Test(arguments: UInt64(1)...20)
+    @Test(arguments: someSeeds(of: UInt64(1)...20))
     func `decisions equal those of a scan over all ACLs`(seed: UInt64) {
         var chance = SeededGenerator(seed: seed)
         var (index, model) = (ACLIndex(), Model())

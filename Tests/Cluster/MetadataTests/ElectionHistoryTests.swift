@@ -1,4 +1,5 @@
 import Metadata
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -128,7 +129,9 @@ struct ElectionHistoryTests {
         let cluster = try Cluster.replicated()
         var elections = 0
         // The listed seeds reach a deposed leader's tail that is hard to recognize.
-        for seed: UInt64 in Array(0..<300) + [7212, 15236, 15843, 22365, 23440, 27399, 28744, 32240, 35076] {
+        for seed: UInt64 in someSeeds(of: 0..<300) + [
+            7212, 15236, 15843, 22365, 23440, 27399, 28744, 32240, 35076,
+        ] {
             var history = History(
                 image: cluster.image, key: try cluster.key("t"), state: try cluster.partition("t"),
                 chance: SeededGenerator(seed: seed), crash: crash, inSyncMin: inSyncMin)

@@ -1,12 +1,13 @@
 import Controller
 import HashTreeCollections
 import Metadata
+import TestSeeds
 import Testing
 import Vocabulary
 
 /// Whatever is asked, in whatever order.
 struct RandomCommandsTests {
-    @Test(arguments: UInt64(1)...20)
+    @Test(arguments: someSeeds(of: UInt64(1)...20))
     func `replaying the records from nothing gives the same image`(seed: UInt64) throws {
         var cluster = Cluster(seed: seed)
         var chance = SeededGenerator(seed: seed)

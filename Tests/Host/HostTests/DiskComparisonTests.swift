@@ -1,13 +1,14 @@
 import Host
 import Ports
 import SimulatedDisk
+import TestSeeds
 import Testing
 import Vocabulary
 
 /// The real disk against the simulated one: the same random operations, the same results. What the simulator
 /// proves holds on real files only as far as these agree.
 struct DiskComparisonTests {
-    @Test(arguments: 1...12) func `both disks do the same`(seed: UInt64) throws {
+    @Test(arguments: someSeeds(of: 1...12)) func `both disks do the same`(seed: UInt64) throws {
         let directory = TemporaryDirectory()
         var pair = DiskPair(real: try PosixDisk(directory.path, descriptorsMax: 8), seed: seed)
         for step in 0..<600 {

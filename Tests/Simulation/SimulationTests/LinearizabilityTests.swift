@@ -1,4 +1,5 @@
 import Simulation
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -159,7 +160,7 @@ struct LinearizabilityTests {
     }
 
     /// Histories of a real register, then the same with one answer changed.
-    @Test(arguments: 0..<40 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<40 as Range<UInt64>))
     func `a history of one real object passes, one with a wrong answer does not`(seed: UInt64) {
         var chance = SeededGenerator(seed: seed)
         var rows = sequentialHistory(&chance, operations: 120, clients: 6)
@@ -182,7 +183,7 @@ struct LinearizabilityTests {
     }
 
     /// Against all orders tried one by one: small histories, right and wrong ones.
-    @Test(arguments: 0..<300 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<300 as Range<UInt64>))
     func `the verdict is that of trying every order`(seed: UInt64) {
         var chance = SeededGenerator(seed: seed)
         var rows = sequentialHistory(&chance, operations: 6, clients: 3)

@@ -1,9 +1,10 @@
+import TestSeeds
 import Testing
 import Vocabulary
 
 @testable import Simulation
 
-/// A few whole runs of real clusters. `Tests/run` has many more, and the planted bugs, with the release build of `simulate`.
+/// A few whole runs of real clusters. `Tests/run qualify` has many more, and the planted bugs, with the release build of `simulate`.
 struct SeedTests {
     /// Where leader after leader is cut off clients may get nothing written.
     private static let seeds = (1...20 as ClosedRange<UInt64>)
@@ -15,9 +16,9 @@ struct SeedTests {
         return !options.store.isEnabled && !options.liveness.isEnabled && options.faults.operations.faults.isEmpty && options.voters <= 3
     }
 
-    @Test(arguments: seeds)
+    @Test(arguments: someSeeds(of: seeds))
     func `a cluster keeps its promises through whatever this seed does to it`(seed: UInt64) {
-        // Tests/run gives the release build the full runs.
+        // Qualification gives the release build the full runs.
         var options = SimulationOptions(seed: seed)
         options.faultyMs = min(options.faultyMs, 3000)
         let result = Simulation(seed: seed, options: options).run()
@@ -32,7 +33,7 @@ struct SeedTests {
     }
 
     /// Its clients read back all that was acknowledged at the end, and never ask who leads.
-    @Test(arguments: (11...30 as ClosedRange<UInt64>).filter { SimulationOptions(seed: $0).voters == 3 }.prefix(2))
+    @Test(arguments: someSeeds(of: (11...30 as ClosedRange<UInt64>).filter { SimulationOptions(seed: $0).voters == 3 }.prefix(2)))
     func `clients that reach any one broker find every partition through it`(seed: UInt64) {
         var options = SimulationOptions(seed: seed)
         options.dropFeatures()

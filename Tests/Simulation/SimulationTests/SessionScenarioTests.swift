@@ -1,3 +1,4 @@
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -58,7 +59,7 @@ struct SessionScenarioTests {
         }
     }
 
-    @Test(arguments: [1, 2] as [UInt64])
+    @Test(arguments: someSeeds(of: [1, 2] as [UInt64]))
     func `who is on a broker that the leader cannot hear finds another in time`(seed: UInt64) throws {
         let scene = try Scene(seed: seed, brokers: 3)
         let follower = try scene.follower()
@@ -68,7 +69,7 @@ struct SessionScenarioTests {
         #expect(scene.clients(of: follower).isEmpty)
     }
 
-    @Test(arguments: [1, 2] as [UInt64])
+    @Test(arguments: someSeeds(of: [1, 2] as [UInt64]))
     func `a leader that was stopped lets nobody's session expire for that`(seed: UInt64) throws {
         let scene = try Scene(seed: seed, brokers: 1)
         scene.leader.pause()

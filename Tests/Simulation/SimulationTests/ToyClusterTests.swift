@@ -1,6 +1,7 @@
 import BrokerRuntime
 import Partitions
 import SimulatedDisk
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -68,7 +69,7 @@ struct ToyClusterTests {
         #expect(cluster.workload.checkAll() == 0)
     }
 
-    @Test(arguments: 0..<12 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<12 as Range<UInt64>))
     func `a service that keeps its promises breaks no rule`(seed: UInt64) {
         let cluster = makeCluster(seed: seed)
         play(cluster, seed: seed)

@@ -1,6 +1,7 @@
 import Ports
 import Records
 import SimulatedDisk
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -50,7 +51,7 @@ struct CheckpointsTests {
         }
     }
 
-    @Test(arguments: 0..<8 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<8 as Range<UInt64>))
     func `what was written down is there, and nothing else is lost, wherever the power fails`(seed: UInt64) throws {
         try atEachStep(seed) { disk in
             let first = try begin(disk)
@@ -71,7 +72,7 @@ struct CheckpointsTests {
         }
     }
 
-    @Test(arguments: 0..<8 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<8 as Range<UInt64>))
     func `a stop that is cut off leaves all as it was or as it is`(seed: UInt64) throws {
         try atEachStep(seed) { disk in
             try note(try begin(disk), 1, 0..<30)
@@ -93,7 +94,7 @@ struct CheckpointsTests {
     }
 
     /// What is known of a log must not vouch for records that took the place of others.
-    @Test(arguments: 0..<8 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<8 as Range<UInt64>))
     func `a log that was cut and has grown again is recovered, wherever the power fails`(seed: UInt64) throws {
         var config = LogConfig()
         config.segmentBytes = 900

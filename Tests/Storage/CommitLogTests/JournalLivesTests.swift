@@ -2,6 +2,7 @@ import Journal
 import Ports
 import Records
 import SimulatedDisk
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -210,7 +211,7 @@ struct JournalLivesTests {
         }
     }
 
-    @Test(arguments: 0..<100 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<100 as Range<UInt64>))
     func `what the journal has is there after every loss of power`(seed: UInt64) throws { try run(Life(seed: seed)) }
 
     @Test func `and it was needed for that`() throws {

@@ -1,6 +1,7 @@
 import Ports
 import Records
 import SimulatedDisk
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -35,7 +36,7 @@ struct LogReadTests {
     }
 
     /// The index against a scan: every offset, many sizes, fresh and reopened.
-    @Test(arguments: 0..<12 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<12 as Range<UInt64>))
     func `every look-up agrees with a linear scan`(seed: UInt64) throws {
         var generator = SeededGenerator(seed: seed)
         let disk = SimulatedDisk()

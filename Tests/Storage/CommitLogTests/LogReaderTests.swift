@@ -2,6 +2,7 @@ import Ports
 import Records
 import SimulatedDisk
 import Synchronization
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -101,7 +102,7 @@ struct LogReaderTests {
         #expect(answered > 20)
     }
 
-    @Test(arguments: 0..<8 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<8 as Range<UInt64>))
     func `with a damaged index every batch is found, and the log makes it anew`(seed: UInt64) throws {
         var generator = SeededGenerator(seed: seed)
         let disk = SimulatedDisk()

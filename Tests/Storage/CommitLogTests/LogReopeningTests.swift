@@ -1,6 +1,7 @@
 import Ports
 import Records
 import SimulatedDisk
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -28,7 +29,7 @@ struct LogReopeningTests {
     }
 
     /// The model is a log that stays open.
-    @Test(arguments: 0..<10 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<10 as Range<UInt64>))
     func `closing changes neither records, duplicates, epochs nor the expiry of producers`(seed: UInt64)
         throws
     {

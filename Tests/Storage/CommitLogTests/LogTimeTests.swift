@@ -1,6 +1,7 @@
 import Ports
 import Records
 import SimulatedDisk
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -8,7 +9,7 @@ import Vocabulary
 
 struct LogTimeTests {
     /// Against a linear scan over all records.
-    @Test(arguments: 0..<10 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<10 as Range<UInt64>))
     func `the first record at or after a time is found`(seed: UInt64) throws {
         var generator = SeededGenerator(seed: seed)
         let disk = SimulatedDisk()

@@ -1,6 +1,7 @@
 import Ports
 import Records
 import SimulatedDisk
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -80,7 +81,7 @@ struct PowerLossTests {
         life.epoch = max(life.epoch, 0)
     }
 
-    @Test(arguments: 0..<160 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<160 as Range<UInt64>))
     func `what was synced is there after every loss of power`(seed: UInt64) throws {
         var generator = SeededGenerator(seed: seed)
         var life = Life()

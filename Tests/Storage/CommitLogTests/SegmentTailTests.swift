@@ -2,6 +2,7 @@ import Ports
 import Records
 import SimulatedDisk
 import Synchronization
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -17,7 +18,7 @@ struct SegmentTailTests {
     }
 
     /// The model is a log without a tail.
-    @Test(arguments: 0..<20 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<20 as Range<UInt64>))
     func `a tail changes neither what readers get nor the files`(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         let (disk, modelDisk, budget) = (SimulatedDisk(), SimulatedDisk(), TailBudget(bytesMax: 40_000))

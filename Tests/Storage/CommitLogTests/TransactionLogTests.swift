@@ -1,6 +1,7 @@
 import Ports
 import Records
 import SimulatedDisk
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -87,7 +88,7 @@ struct TransactionLogTests {
         return (stable, found.map(\.first))
     }
 
-    @Test(arguments: 0..<150) func `readers of committed records see what was committed, whatever happens to the log`(seed: UInt64) throws {
+    @Test(arguments: someSeeds(of: 0..<150)) func `readers of committed records see what was committed, whatever happens to the log`(seed: UInt64) throws {
         var chance = SeededGenerator(seed: seed)
         let disk = SimulatedDisk()
         var config = LogConfig()

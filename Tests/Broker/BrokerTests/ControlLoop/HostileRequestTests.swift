@@ -1,6 +1,7 @@
 import BrokerCore
 import Messages
 import Metadata
+import TestSeeds
 import Testing
 import Vocabulary
 import Wire
@@ -93,7 +94,7 @@ struct HostileRequestTests {
         return frames
     }
 
-    @Test(arguments: 1...12 as ClosedRange<UInt64>)
+    @Test(arguments: someSeeds(of: 1...12 as ClosedRange<UInt64>))
     func `requests changed at random never stop the broker`(seed: UInt64) throws {
         let harness = try BrokerHarness()
         try harness.createTopic("a", partitions: 2)

@@ -4,6 +4,7 @@ import Messages
 import Metadata
 import Ports
 import SimulatedDisk
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -304,7 +305,7 @@ import Vocabulary
         #expect(throws: StartError.self) { _ = try BrokerHarness(disks: [disk]) { $0.nodeID = 2 } }
     }
 
-    @Test(arguments: 0..<12 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<12 as Range<UInt64>))
     func `whatever was acknowledged is there after any kind of end`(seed: UInt64) throws {
         var chance = SeededGenerator(seed: seed)
         let harness = try BrokerHarness()

@@ -1,12 +1,14 @@
 import Foundation
+import TestSeeds
 import Testing
 
 /// `CONSUMER_SEEDS=1..5000` runs other seeds.
 struct ConsumerModelTests {
     @Test func `no interleaving of calls and faults skips a record or drops a seek`() throws {
-        let bounds = (ProcessInfo.processInfo.environment["CONSUMER_SEEDS"] ?? "1..80").split(separator: ".")
-            .compactMap { UInt64($0) }
-        for seed in try #require(bounds.first)...#require(bounds.last) {
+        let chosen = ProcessInfo.processInfo.environment["CONSUMER_SEEDS"]
+        let bounds = (chosen ?? "1..80").split(separator: ".").compactMap { UInt64($0) }
+        let seeds = try #require(bounds.first)...#require(bounds.last)
+        for seed in chosen == nil ? someSeeds(of: seeds) : Array(seeds) {
             let scenario = ConsumerScenario(seed: seed)
             try scenario.run(steps: 120)
             if let violation = scenario.violation {

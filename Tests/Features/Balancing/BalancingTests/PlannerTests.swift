@@ -1,11 +1,12 @@
 import BalancePlanner
 import Balancing
 import Metadata
+import TestSeeds
 import Testing
 import Vocabulary
 
 struct PlannerTests {
-    @Test(arguments: UInt64(1)...12)
+    @Test(arguments: someSeeds(of: UInt64(1)...12))
     func `a grown cluster gets close to the best balance, with little more than the necessary bytes`(
         seed: UInt64
     ) {
@@ -19,7 +20,7 @@ struct PlannerTests {
         #expect(result.plan().moves.isEmpty)
     }
 
-    @Test(arguments: UInt64(1)...16)
+    @Test(arguments: someSeeds(of: UInt64(1)...16))
     func `any placement is repaired by one plan`(seed: UInt64) {
         let model = ClusterModel.disordered(seed: seed)
         let result = model.after(model.plan())

@@ -1,6 +1,7 @@
 import Coordinators
 import Messages
 import Metadata
+import TestSeeds
 import Testing
 import Vocabulary
 import Wire
@@ -214,7 +215,7 @@ struct ConsumerGroupTests {
     }
 
     /// Dozens of lives: coordinators change, members come, go silently or in order, and are slow. Nobody ever has what another has.
-    @Test(arguments: 1...40) func `no partition has two readers, and in the end each has one`(seed: UInt64) throws {
+    @Test(arguments: someSeeds(of: 1...40)) func `no partition has two readers, and in the end each has one`(seed: UInt64) throws {
         var chance = SeededGenerator(seed: seed)
         let fixture = fixture(7) { $0.consumer.sessionTimeoutMs = 5000 }
         var clients: [Client] = []

@@ -1,6 +1,7 @@
 import Coordinators
 import Messages
 import Metadata
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -138,7 +139,7 @@ struct DeliveryQueueTests {
     }
 
     /// Each failover rebuilds the queue from the last record of every key, as compaction leaves them.
-    @Test(arguments: 1...10 as ClosedRange<UInt64>)
+    @Test(arguments: someSeeds(of: 1...10 as ClosedRange<UInt64>))
     func `every task is accepted once and never early or while held across failovers`(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         var queue = makeQueue(records: 0) { ($0.lockMs, $0.deliveryLimit, $0.backoffMs) = (50, 200, 5) }

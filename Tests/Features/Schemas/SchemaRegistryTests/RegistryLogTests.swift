@@ -1,4 +1,5 @@
 import JSONValues
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -59,7 +60,7 @@ struct RegistryLogTests {
         #expect(registry("GET /subjects") == .strings(["shared", "theirs"]))
     }
 
-    @Test(arguments: 1...20) func compactionChangesNoResponse(seed: Int) throws {
+    @Test(arguments: someSeeds(of: 1...20)) func compactionChangesNoResponse(seed: Int) throws {
         var random = SeededGenerator(seed: UInt64(seed))
         func pick(_ choices: String...) -> String { choices[Int.random(in: choices.indices, using: &random)] }
         for _ in 0..<80 {
