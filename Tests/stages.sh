@@ -5,9 +5,10 @@
 #   group NAME STAGES DESCRIPTION
 #
 # A stage runs the function stage_NAME. It needs the stages in NEEDS to pass first, and merely waits for those in AFTER.
-# Both must be declared before it.
+# Both must be declared before it. Without arguments, the group "default" runs, or every stage if there is none.
 
 stage_directory=.build/stages
+progress_seconds=30 progress_printed=0
 stage_names=()
 group_names=()
 declare -A kind needs after members description outcome running
@@ -19,8 +20,8 @@ group() { group_names+=("$1"); members[$1]=$2 description[$1]=$3; }
 
 list_stages() {
     local name
-    for name in "${stage_names[@]}"; do printf '%-11s %s\n' "$name" "${description[$name]}"; done
-    for name in "${group_names[@]}"; do printf '%-11s %s: %s\n' "$name" "${description[$name]}" "${members[$name]}"; done
+    for name in "${stage_names[@]}"; do printf '%-12s %s\n' "$name" "${description[$name]}"; done
+    for name in "${group_names[@]}"; do printf '%-12s %s: %s\n' "$name" "${description[$name]}" "${members[$name]}"; done
 }
 
 usage_error() { echo "$1" >&2; exit 2; }
@@ -91,6 +92,16 @@ finish_ended_stages() {
     done
 }
 
+print_progress() {
+    local name line
+    if ((SECONDS - progress_printed < progress_seconds)); then return; fi
+    progress_printed=$SECONDS
+    for name in "${running[@]}"; do
+        line=$(tail -n 1 "$stage_directory/$name.log" | tr -d '[:cntrl:]') || true
+        printf '%5d s  %s: %s\n' "$SECONDS" "$name" "${line:0:100}"
+    done
+}
+
 # Failures are repeated at the end, because a CI service may show only the last lines.
 print_summary() {
     local name wall user system cpu_total=0
@@ -99,19 +110,19 @@ print_summary() {
         printf '\n== the end of %s\n' "$stage_directory/$name.log"
         tail -n 40 "$stage_directory/$name.log"
     done
-    printf '\n%-11s %7s %7s  %s\n' stage "wall s" "CPU s" outcome
+    printf '\n%-12s %7s %7s  %s\n' stage "wall s" "CPU s" outcome
     for name in "${stage_names[@]}"; do
         case ${outcome[$name]:-} in
         '') ;;
         passed | FAILED)
             read -r wall user system <"$stage_directory/$name.time" || wall=0 user=0 system=0
             cpu_total=$((cpu_total + user + system))
-            printf '%-11s %7d %7d  %s\n' "$name" "$wall" $((user + system)) "${outcome[$name]}"
+            printf '%-12s %7d %7d  %s\n' "$name" "$wall" $((user + system)) "${outcome[$name]}"
             ;;
-        *) printf '%-11s %7s %7s  %s\n' "$name" - - "${outcome[$name]}" ;;
+        *) printf '%-12s %7s %7s  %s\n' "$name" - - "${outcome[$name]}" ;;
         esac
     done
-    printf '%-11s %7d %7d\n' total "$SECONDS" "$cpu_total"
+    printf '%-12s %7d %7d\n' total "$SECONDS" "$cpu_total"
 }
 
 # SIGINT comes first, so that tests thaw their volumes and stop their servers.
@@ -126,13 +137,14 @@ stop_stages() {
 
 # Calls before_stages once the selection is known, and after_stages before the summary.
 run_stages() {
-    local name selection=()
+    local name selection=() is_dry=false
     is_resuming=false
     for name in "$@"; do
         case $name in
         --list) list_stages; return ;;
+        --dry-run) is_dry=true ;;
         --resume) is_resuming=true ;;
-        -h | --help) echo "usage: $0 [--list | --resume | STAGE...]"; list_stages; return ;;
+        -h | --help) echo "usage: $0 [--list | --resume | [--dry-run] STAGE...]"; list_stages; return ;;
         *) selection+=("$name") ;;
         esac
     done
@@ -141,8 +153,12 @@ run_stages() {
         [ -e "$stage_directory/selection" ] || usage_error "There is no run to resume."
         read -ra selection <"$stage_directory/selection"
     fi
-    [ ${#selection[@]} -gt 0 ] || selection=("${stage_names[@]}")
+    [ ${#selection[@]} -gt 0 ] || read -ra selection <<<"${members[default]:-${stage_names[*]}}"
     for name in "${selection[@]}"; do select_stage "$name"; done
+    if $is_dry; then
+        for name in "${stage_names[@]}"; do if is_pending "$name"; then echo "$name"; fi; done
+        return
+    fi
     mkdir -p "${stage_directory%/*}"
     exec 9>"$stage_directory.lock"
     flock -n 9 || usage_error "Another run is in progress in this directory."
@@ -159,6 +175,7 @@ run_stages() {
     while [ -n "${!running[*]}" ]; do
         sleep 0.2
         finish_ended_stages
+        print_progress
         start_ready_stages
     done
     after_stages

@@ -9,7 +9,6 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -18,10 +17,12 @@ from confluent_kafka.admin import AdminClient
 from kafka.admin import KafkaAdminClient
 
 from Support.broker import ROOT, Broker, binary
-from Support.cluster import Cluster
+from Support.cluster import STEADY_ROLES, Cluster
+from Support.deadlines import scaled
 from Support.clients.coordination import client, connected, stopped
 from Support.ensemble import SUPER_DIGEST, Ensemble, is_reference
 from Support.releases.stored_data import RECORDED_PORTS
+from Support.selection import markers_of
 
 _numbers = itertools.count(1)
 _live: list[Broker] = []
@@ -29,11 +30,10 @@ _shared: list = []
 _ensembles: list[Ensemble] = []
 
 
-# Seconds a test may take, its fixtures apart, and all of them together on two cores.
-TEST_SECONDS, ALL_SECONDS = 240, 660
+# Seconds a test may take, its fixtures apart.
+TEST_SECONDS = int(scaled(240))
 # The campaign of failures may be asked to go on for longer.
 TEST_SECONDS += int(float(os.environ.get("REPLICATION_SECONDS", 0)))
-_began = time.monotonic()
 
 
 def pytest_sessionstart(session):
@@ -75,11 +75,10 @@ def pytest_runtest_call(item):
     signal.signal(signal.SIGALRM, before)
 
 
-def pytest_terminal_summary(terminalreporter):
-    took = time.monotonic() - _began
-    if took > ALL_SECONDS:
-        terminalreporter.write_line(
-            f"WARNING: the interop tests took {took:.0f} s; they should stay below {ALL_SECONDS} s on two cores", red=True)
+@pytest.fixture(scope="module", autouse=True)
+def _steady_roles(request):
+    """On a busy machine, a starved broker would lose its leaderships in the middle of a test."""
+    Ensemble.defaults = {} if "failure_detection" in markers_of(request.node.nodeid) else STEADY_ROLES
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -65,6 +65,13 @@ def test_a_failure_stops_only_what_needs_it_and_resume_repeats_the_rest(run, tmp
     assert sorted(ran(tmp_path)) == ["build", "first", "second", "third"]
 
 
+def test_a_long_stage_shows_its_last_line(tmp_path):
+    stage = "progress_seconds=0; stage_build() { echo half; until grep -q 'build: half' out; do sleep 0.1; done; }"
+    script = SCRIPT.replace('run_stages "$@"', f"{stage}; run_stages build >out")
+    subprocess.run(["bash", "-c", script], cwd=tmp_path, timeout=60, check=True)
+    assert re.search(r"(?s)build: half.*All passed", (tmp_path / "out").read_text())
+
+
 def test_bad_arguments_run_nothing(run, tmp_path):
     assert "no run to resume" in run("--resume", code=2)
     assert "no stage 'frist'" in run("first", "frist", code=2)

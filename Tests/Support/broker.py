@@ -7,6 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
+from Support.deadlines import scaled
 from Support.ports import free_port
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -48,7 +49,7 @@ class Process:
 
     def stop(self, timeout: float = 15.0) -> int:
         """SIGTERM, and its exit code."""
-        process = self.process
+        process, timeout = self.process, scaled(timeout)
         process.send_signal(signal.SIGTERM)
         try:
             code = process.wait(timeout)
@@ -83,6 +84,9 @@ class Process:
 
     def is_alive(self) -> bool:
         return self.process is not None and self.process.poll() is None
+
+    def is_paused(self) -> bool:
+        return ") T " in Path(f"/proc/{self.pid}/stat").read_text()
 
     def check_alive(self) -> None:
         if not self.is_alive():
@@ -156,7 +160,7 @@ class Broker(Process):
 
     def wait_ready(self, timeout: float = 15.0) -> "Broker":
         os.set_blocking(self.process.stdout.fileno(), False)
-        output = b""
+        output, timeout = b"", scaled(timeout)
         while time.monotonic() - self._began < timeout:
             output += self.process.stdout.read() or b""
             found = READY.search(output.decode(errors="replace"))
@@ -198,7 +202,7 @@ def needletail(*arguments: str, stdin: bytes | str | None = None, timeout: float
     if isinstance(stdin, str):
         stdin = stdin.encode()
     done = subprocess.run(
-        [program or binary(), *map(str, arguments)], input=stdin if stdin is not None else b"", capture_output=True, timeout=timeout)
+        [program or binary(), *map(str, arguments)], input=stdin if stdin is not None else b"", capture_output=True, timeout=scaled(timeout))
     done.stdout = done.stdout.decode(errors="surrogateescape")
     done.stderr = done.stderr.decode(errors="surrogateescape")
     return done
@@ -217,6 +221,7 @@ def suspend(process: subprocess.Popen) -> None:
 
 def eventually(condition, timeout: float = 10.0, every: float = 0.05, what: str = "condition"):
     """The first truthy value of `condition()`, or a failure that says what was awaited and what came last."""
+    timeout = scaled(timeout)
     deadline = time.monotonic() + timeout
     while True:
         value = condition()

@@ -4,6 +4,7 @@ import base64
 import json
 import logging
 import os
+import re
 import time
 import urllib.error
 import urllib.request
@@ -19,6 +20,7 @@ from kafka.admin import KafkaAdminClient
 from Support.broker import eventually, free_port, needletail
 from Support.clients.administration import result
 from Support.clients.end_offsets import end_offset, is_end
+from Support.deadlines import scaled
 from Support.ensemble import Ensemble, NeedletailServer
 
 T = TypeVar("T")
@@ -38,7 +40,7 @@ def random_id() -> str:
 
 def with_retries(call: Callable[[], T], transient: str = "COORDINATOR", seconds: float = 60) -> T:
     """Repeats a client call while its coordinator moves or loads, as an application must."""
-    deadline = time.monotonic() + seconds
+    deadline = time.monotonic() + scaled(seconds)
     while True:
         try:
             return call()
@@ -102,6 +104,8 @@ class Cluster(Ensemble):
         }
         super().__init__(directory, count, reference=False, properties=defaults | (properties or {}))
         self.id = random_id()
+        # In tests of failure detection, a broker may lag on purpose.
+        self._awaits_changes = count > 1 and self.defaults == STEADY_ROLES
         self._directory_ids = {server.number: random_id() for server in self.servers}
 
     @property
@@ -146,7 +150,7 @@ class Cluster(Ensemble):
         processes = [server.process for server in self.running if server.process]
         for process in processes:
             process.terminate()
-        assert all(process.wait(40) == 0 for process in processes), self.tail()
+        assert all(process.wait(scaled(40)) == 0 for process in processes), self.tail()
         self.close()
 
     def change_ports(self, next_port: Callable[[], int] = free_port) -> None:
@@ -165,6 +169,8 @@ class Cluster(Ensemble):
         """Runs the command-line tool, checks its exit code unless that is None, and returns its output."""
         done = needletail(*map(str, words), "--bootstrap", ",".join(server.bootstrap for server in self.running))
         assert code in (None, done.returncode), f"{words} exited with {done.returncode}: {done.stdout}{done.stderr}"
+        if done.returncode == 0 and self._awaits_changes:
+            self.wait_applied()
         return done.stdout + done.stderr
 
     def finalize(self) -> None:
@@ -198,7 +204,8 @@ class Cluster(Ensemble):
         for partition, batch in values.items():
             for value in batch:
                 producer.produce(topic, value, partition=partition, on_delivery=lambda error, _: errors.append(error))
-        assert producer.flush(30) == 0 and not any(errors), f"cannot write to {topic}: {set(map(str, errors))}"
+        unsent = producer.flush(scaled(30))
+        assert not unsent and not any(errors), f"cannot write to {topic}: {set(map(str, errors))}"
 
     def read(self, topic: str) -> dict[int, list[Message]]:
         """The committed records of each partition."""
@@ -210,7 +217,7 @@ class Cluster(Ensemble):
             ends = {index: end_offset(consumer, topic, index) for index in found}
             consumer.assign([TopicPartition(topic, index, OFFSET_BEGINNING) for index in found])
             while unfinished:
-                message = consumer.poll(30)
+                message = consumer.poll(scaled(30))
                 assert message is not None, f"cannot read partitions {unfinished} of {topic}"
                 error, partition = message.error(), message.partition() or 0
                 if error is None:
@@ -251,6 +258,16 @@ class Cluster(Ensemble):
             return admin.describe_features()["metadata.version"]["finalized"][1]
         finally:
             admin.close()
+
+    def wait_applied(self) -> None:
+        """Waits until each running broker has applied the metadata that any has, if its metrics need no login."""
+
+        def offsets() -> list[int]:
+            pages = (http_get(server, "/metrics")[1] for server in self.running if not server.is_paused())
+            return [int(offset) for page in pages for offset in re.findall(r"(?m)^broker_metadata_offset (\d+)", page)]
+
+        if len(first := set(offsets())) > 1:
+            eventually(lambda: all(offset >= max(first) for offset in offsets()), 30, what="metadata on every broker")
 
     def wait_in_sync(self, timeout: float = 40.0) -> None:
         """Waits until every partition has a leader, and its ISR is its replicas on running brokers."""

@@ -158,6 +158,9 @@ class NeedletailServer(Broker, Member):
 class Ensemble:
     """Servers that form one coordination service. Nothing runs before `start`; `close` kills what does."""
 
+    # Properties of every cluster of several brokers, unless it overrides them. The tests set these for each file.
+    defaults: dict = {}
+
     def __init__(self, directory: Path, count: int = 1, hosts: list[str] | None = None, prefixes: list[list[str]] | None = None,
                  reference: bool | None = None, java: list[str] | None = None, properties: dict | None = None, **options):
         """`options` are ZooKeeper's; `properties` are the broker's, which ZooKeeper does not have."""
@@ -166,13 +169,14 @@ class Ensemble:
         self.options |= {name.replace("__", "."): value for name, value in options.items()}
         self.directory = Path(directory)
         self.servers: list = []
+        properties = (self.defaults if count > 1 else {}) | (properties or {})
         for number in range(1, count + 1):
             host, where = (hosts or ["127.0.0.1"] * count)[number - 1], self.directory / f"server{number}"
             server = ReferenceServer(where, number, host, self.options, java) if self.reference \
                 else NeedletailServer(where, number, host, self.options)
             server.prefix = prefixes[number - 1] if prefixes else []
             if not self.reference:
-                server.properties |= {name: str(value) for name, value in (properties or {}).items()}
+                server.properties |= {name: str(value) for name, value in properties.items()}
             self.servers.append(server)
         for server in self.servers:
             if self.reference:

@@ -5,13 +5,14 @@ import uuid
 import pytest
 from confluent_kafka import KafkaException
 
+from Support.deadlines import scaled
 from Support.clients.clients import ALL, Record
 
 
 def result(futures, timeout=15):
     """The one result of a call on one thing."""
     (future,) = futures.values() if isinstance(futures, dict) else (futures,)
-    return future.result(timeout)
+    return future.result(scaled(timeout))
 
 
 def code(call) -> str:

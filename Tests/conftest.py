@@ -1,0 +1,1 @@
+pytest_plugins = ["Support.costs", "Support.selection"]
