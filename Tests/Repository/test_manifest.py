@@ -40,7 +40,8 @@ def test_canaries_follow_the_value(manifest, value, expected):
 @pytest.mark.parametrize("variable", ["MODULES", "ROOMS"])
 def test_one_module_can_be_selected(manifest, variable):
     targets = {target["name"] for target in manifest(**{variable: "Consensus"})["targets"]}
-    assert targets == {"NeedletailConsensus", "ConsensusTests", "NeedletailVocabulary", "VocabularyTests"}
+    modules = {"NeedletailConsensus", "NeedletailVocabulary", "NeedletailTestSeeds"}
+    assert targets == modules | {"ConsensusTests", "VocabularyTests"}
 
 
 def test_no_target_can_clash_with_an_application(manifest):

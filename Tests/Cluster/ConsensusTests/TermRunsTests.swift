@@ -1,3 +1,4 @@
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -34,7 +35,7 @@ struct TermRunsTests {
         }
     }
 
-    @Test(arguments: 0..<200 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<200 as Range<UInt64>))
     func `runs answer as a list of all entries' terms does`(seed: UInt64) {
         var chance = SeededGenerator(seed: seed)
         var dumb = Dumb()

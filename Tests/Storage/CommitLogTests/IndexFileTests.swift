@@ -1,6 +1,7 @@
 import Ports
 import Records
 import SimulatedDisk
+import TestSeeds
 import Testing
 import Vocabulary
 
@@ -48,7 +49,7 @@ struct IndexFileTests {
     }
 
     /// Against a linear search, at every stage of an index's life.
-    @Test(arguments: 0..<20 as Range<UInt64>)
+    @Test(arguments: someSeeds(of: 0..<20 as Range<UInt64>))
     func `a search finds what a linear one finds`(seed: UInt64) throws {
         var generator = SeededGenerator(seed: seed)
         let disk = SimulatedDisk()
