@@ -18,9 +18,6 @@ enum Kind { case library, c, cxx(links: String), system(pkgConfig: String, apt: 
 enum Optimization {
     /// For code that runs per record, batch or request.
     case speed
-    /// The same, and other modules can inline its code. Otherwise they call even the operators of `package` types through
-    /// protocol tables, and copy a whole struct to read one field. Only for the broker: the library's modules use `@inlinable`.
-    case inlined
     /// For the control plane, and for code whose time goes into fsyncs and round trips.
     case size
     /// For code that runs once per command.
@@ -29,7 +26,6 @@ enum Optimization {
     var flags: [String] {
         switch self {
         case .speed: []
-        case .inlined: ["-enable-cmo-everything"]
         case .size: ["-Osize"]
         case .off: ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"]
         }
@@ -94,7 +90,7 @@ let modules: [Module] = [
     Module("Protocol/ZooKeeper", uses: "Vocabulary Wire"),
 
     Module("Storage/CommitLog", uses: "Journal Ports Records Vocabulary"),
-    Module("Storage/Journal", optimize: .inlined, uses: "Ports Records Vocabulary"),
+    Module("Storage/Journal", uses: "Ports Records Vocabulary"),
     Module("Storage/SimulatedDisk", uses: "Ports Vocabulary"),
 
     Module("Cluster/Consensus", uses: "Vocabulary"),
@@ -107,18 +103,18 @@ let modules: [Module] = [
     Module("Cluster/Quorum", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Consensus Controller Coordination CoreProperties Cryptography HashTreeCollections Metadata MetadataLog Partitions Peers Ports Vocabulary"),
 
     Module("Broker/AdminAPIs", optimize: .off, uses: "BrokerCore BrokerRuntime Configuration Consensus CoreProperties HashTreeCollections LogMaintenance Messages Metadata Partitions Peers Ports Quorum Replicas Requests Vocabulary"),
-    Module("Broker/BrokerCore", optimize: .inlined, uses: "BrokerRuntime CommitLog Configuration LogMaintenance Metadata Partitions Ports Quorum Replicas Replication Requests Vocabulary"),
-    Module("Broker/BrokerRuntime", optimize: .inlined, uses: "Authentication CommitLog Configuration CoreProperties Cryptography HashTreeCollections Messages Metadata Partitions Ports Principals Vocabulary Wire"),
+    Module("Broker/BrokerCore", uses: "BrokerRuntime CommitLog Configuration LogMaintenance Metadata Partitions Ports Quorum Replicas Replication Requests Vocabulary"),
+    Module("Broker/BrokerRuntime", uses: "Authentication CommitLog Configuration CoreProperties Cryptography HashTreeCollections Messages Metadata Partitions Ports Principals Vocabulary Wire"),
     Module("Broker/ClusterAPIs", uses: "BrokerCore BrokerRuntime Configuration HashTreeCollections Messages Metadata Partitions Ports Requests Vocabulary"),
     Module("Broker/CoordinatorRuntime", uses: "BrokerRuntime CommitLog Coordinators Messages Metadata Partitions Records Replication Requests Vocabulary Wire"),
     Module("Broker/Coordinators", uses: "CRegex HeapModule Messages Metadata Vocabulary Wire"),
     Module("Broker/LogMaintenance", optimize: .size, uses: "BrokerRuntime CommitLog Configuration CoreProperties HashTreeCollections Metadata Partitions Ports Records Replicas Vocabulary"),
-    Module("Broker/Partitions", optimize: .inlined, uses: "CommitLog HashTreeCollections Journal Metadata Ports Records Vocabulary"),
+    Module("Broker/Partitions", uses: "CommitLog HashTreeCollections Journal Metadata Ports Records Vocabulary"),
     Module("Broker/Principals", optimize: .size, uses: "Authentication CRegex Cryptography JSONValues Vocabulary"),
     Module("Broker/ProduceFetch", uses: "BrokerCore BrokerRuntime Client CommitLog Configuration Coordinators CoreProperties HashTreeCollections Journal Messages Metadata Partitions Ports Records RemoteLog RemoteReads Replication Requests Vocabulary Wire"),
     Module("Broker/Replicas", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Controller CoreProperties HashTreeCollections Journal Metadata Partitions Ports Records Vocabulary"),
-    Module("Broker/Replication", optimize: .inlined, uses: "BrokerRuntime Client CommitLog Configuration CoreProperties HashTreeCollections Journal Messages Metadata Partitions Ports Records Requests Vocabulary Wire"),
-    Module("Broker/Requests", optimize: .inlined, uses: "Authentication BrokerRuntime Client Configuration Cryptography HashTreeCollections Messages Metadata Partitions Ports Vocabulary Wire"),
+    Module("Broker/Replication", uses: "BrokerRuntime Client CommitLog Configuration CoreProperties HashTreeCollections Journal Messages Metadata Partitions Ports Records Requests Vocabulary Wire"),
+    Module("Broker/Requests", uses: "Authentication BrokerRuntime Client Configuration Cryptography HashTreeCollections Messages Metadata Partitions Ports Vocabulary Wire"),
 
     Module("Features/Balancing/BalancePlanner", uses: "Metadata Vocabulary"),
     Module("Features/Balancing/Balancing", optimize: .size, uses: "BalancePlanner Configuration CoreProperties HashTreeCollections Messages Metadata Vocabulary"),
@@ -311,9 +307,6 @@ let staticLink = LinkerSetting.unsafeFlags(
     ["-Xclang-linker", "--config=\(Context.packageDirectory)/config/packaging/static-link.cfg", "-Xlinker", "--no-export-dynamic"],
     .when(configuration: .release))
 
-/// `.inlined` modules export their specializations of the standard library, of which other objects have equal copies.
-let inlinedLink = LinkerSetting.unsafeFlags(["-Xlinker", "--allow-multiple-definition"], .when(platforms: [.linux], configuration: .release))
-
 /// See Sources/Tools/CSingleThread.
 let nonatomicLink = LinkerSetting.unsafeFlags(["retain", "release", "retain_n", "release_n"].flatMap { ["-Xlinker", "--wrap=swift_\($0)"] })
 
@@ -345,9 +338,7 @@ let nonatomicLink = LinkerSetting.unsafeFlags(["retain", "release", "retain_n", 
     case .system(let pkgConfig, let apt):
         return .systemLibrary(name: name, path: path, pkgConfig: pkgConfig, providers: [.apt([apt])])
     case .library:
-        return .target(
-            name: name, dependencies: dependencies, path: path, exclude: module.data, swiftSettings: swiftSettings,
-            linkerSettings: module.optimization == .inlined ? [inlinedLink] : nil)
+        return .target(name: name, dependencies: dependencies, path: path, exclude: module.data, swiftSettings: swiftSettings)
     case .program:
         return .executableTarget(
             name: name, dependencies: dependencies, path: path, swiftSettings: swiftSettings,

@@ -82,6 +82,7 @@ def test_the_targets_do_not_depend_on_the_working_directory(manifest, tmp_path):
     assert targets('_ = chdir("/")') == targets("")
 
 
-def test_no_optimizer_pass_is_switched_off(manifest):
+def test_no_optimizer_pass_is_switched_off_and_the_linker_accepts_no_duplicates(manifest):
     settings = json.dumps(manifest()["targets"])
     assert "-Osize" in settings and "-Xllvm" not in settings
+    assert "-enable-cmo" not in settings and "multiple-definition" not in settings

@@ -5,17 +5,20 @@ package import Vocabulary
 
 /// A loop of a broker: data loops are 0, 1, 2...; the control loop runs the controller and the maintenance; the quorum
 /// loop the replicated log and whoever speaks with it.
+@usableFromInline
 package struct LoopID: Hashable, Sendable {
-    package let index: Int
-    package init(_ index: Int) { self.index = index }
-    package static let control = LoopID(-1)
-    package static let quorum = LoopID(-2)
+    @usableFromInline package let index: Int
+    @inlinable package init(_ index: Int) { self.index = index }
+    @inlinable package static func == (left: Self, right: Self) -> Bool { left.index == right.index }
+    @inlinable package static var control: LoopID { LoopID(-1) }
+    @inlinable package static var quorum: LoopID { LoopID(-2) }
     /// Loops are kept as bits of one word where a partition notes who waits.
     package static let countMax = 64
-    package var bit: LoopMask { 1 << UInt64(index & 63) }
+    @inlinable package var bit: LoopMask { 1 << UInt64(index & 63) }
 }
 
 /// A set of loops, with the `bit` of each.
+@usableFromInline
 package typealias LoopMask = UInt64
 
 /// Makes targets durable, off the loop; the answer is a `SyncOutcome` to `loop`. A target that is gone meanwhile (its topic was

@@ -3,10 +3,11 @@ package import Synchronization
 package import Vocabulary
 
 /// What a data loop counts, in plain integers. Published a few times a second as a copy, so counting costs no lock.
+@usableFromInline
 package struct LoopCounters: Sendable {
-    package var connectionsOpened: UInt64 = 0
-    package var connectionsClosed: UInt64 = 0
-    package var connectionsMoved: UInt64 = 0
+    @usableFromInline package var connectionsOpened: UInt64 = 0
+    @usableFromInline package var connectionsClosed: UInt64 = 0
+    @usableFromInline package var connectionsMoved: UInt64 = 0
     /// Closed by us: broken frames, limits.
     package var connectionsRefused: UInt64 = 0
     /// SASL exchanges, including re-authentications.
@@ -18,16 +19,16 @@ package struct LoopCounters: Sendable {
     /// Record batch bytes handed to consumers.
     package var fetchBytes: UInt64 = 0
     /// Record batch bytes taken from partitions' leaders.
-    package var copiedBytes: UInt64 = 0
+    @usableFromInline package var copiedBytes: UInt64 = 0
     /// The part of `fetchBytes` that replication streams have sent.
-    package var streamedBytes: UInt64 = 0
+    @usableFromInline package var streamedBytes: UInt64 = 0
     /// Offsets below the high watermark that followers on this broker truncated.
-    package var committedRecordsTruncated: UInt64 = 0
+    @usableFromInline package var committedRecordsTruncated: UInt64 = 0
     /// Offsets above it that they truncated after an unclean election. A follower's high watermark lags, most of all after a crash.
-    package var possiblyCommittedRecordsTruncated: UInt64 = 0
+    @usableFromInline package var possiblyCommittedRecordsTruncated: UInt64 = 0
     /// Truncations that followers on this broker refused because they would remove committed records.
-    package var truncationsRefused: UInt64 = 0
-    package var replicasRecopied: UInt64 = 0
+    @usableFromInline package var truncationsRefused: UInt64 = 0
+    @usableFromInline package var replicasRecopied: UInt64 = 0
     /// Partitions looked at for fetches: idle ones should not add to it.
     package var fetchLooks: UInt64 = 0
     /// Partitions refused; a request may have several.
@@ -51,11 +52,11 @@ package struct LoopCounters: Sendable {
     package init() {}
 
     /// How often anything was counted that a scrape should not miss.
-    package var changes: UInt64 {
+    @inlinable package var changes: UInt64 {
         requestCount &+ copiedBytes &+ streamedBytes &+ committedRecordsTruncated &+ possiblyCommittedRecordsTruncated &+ truncationsRefused &+ replicasRecopied
             &+ connectionsOpened &+ connectionsClosed &+ connectionsMoved
     }
-    private var requestCount: UInt64 = 0
+    @usableFromInline var requestCount: UInt64 = 0
 
     /// Numbers the API keys without a large gap. Needletail's own start at 9000, far above Kafka's.
     package static func index(ofAPI key: Int16) -> Int { key >= 9000 ? Int(key) - 9000 + 96 : key < 96 ? Int(key) : -1 }
