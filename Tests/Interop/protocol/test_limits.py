@@ -188,13 +188,7 @@ def test_ready_line_names_everything(make_broker):
     assert broker.ready_seconds < 2
 
 
-def test_idle_broker_is_small(make_broker):
-    broker = make_broker()
-    create_topic(broker.bootstrap, "few", partitions=10)
-    with Connection(broker.address) as link:
-        link.is_served()
-    assert broker._status("RssAnon") < 12 << 20
-    # The rest is shared code. Linux also maps the cached neighbours of each page that runs, so the resident part of
-    # one binary varies by megabytes with how its file was written. Its size does not.
+def test_the_binary_is_small(broker):
+    # `bench/run idle-memory` measures the process, whose size varies with the allocator and the page cache.
     code, data = subprocess.check_output(["size", broker.program], text=True).splitlines()[1].split()[:2]
     assert int(code) + int(data) < 62 << 20

@@ -134,3 +134,13 @@ def many_partitions(run: Run, partitions: int = 100_000, topics: int = 20) -> No
     for side in run.sides():
         with run.start(Cluster(run.new_directory()), side) as target:
             run.table.add(f"{each * topics:,} partitions", measure_many(run, target, topics, each), side.name)
+
+
+@experiment(1, {})
+def idle_memory(run: Run) -> None:
+    """An idle broker with ten partitions. The aim is at most 12 MB of private memory; the rest is shared code."""
+    for side in run.sides():
+        with run.start(1, side) as target:
+            target.tool("topic create few --partitions=10")
+            figures = {"private MB": target.memory_mb("RssAnon"), "resident MB": target.memory_mb()}
+            run.table.add("idle broker", figures, side.name)
