@@ -92,12 +92,15 @@ finish_ended_stages() {
     done
 }
 
+# One line about a running stage, from its log. The sourcing script may redefine this.
+progress_of() { tail -n 1 "$1"; }
+
 print_progress() {
     local name line
     if ((SECONDS - progress_printed < progress_seconds)); then return; fi
     progress_printed=$SECONDS
     for name in "${running[@]}"; do
-        line=$(tail -n 1 "$stage_directory/$name.log" | tr -d '[:cntrl:]') || true
+        line=$(progress_of "$stage_directory/$name.log" | tr -d '[:cntrl:]') || true
         printf '%5d s  %s: %s\n' "$SECONDS" "$name" "${line:0:100}"
     done
 }
