@@ -13,10 +13,10 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from confluent_kafka.admin import AdminClient
 from kafka.admin import KafkaAdminClient
 
 from Support.broker import ROOT, Broker, binary
+from Support.clients.librdkafka import AdminClient
 from Support.cluster import STEADY_ROLES, Cluster
 from Support.deadlines import scaled
 from Support.clients.coordination import client, connected, stopped

@@ -83,3 +83,8 @@ def test_no_lookup_of_a_broker_property_has_a_literal_fallback():
         if match[1] is None or match[1] in declared
     ]
     assert found == []
+
+
+def test_interop_tests_use_the_wrappers_of_their_clients():
+    plain = r"from confluent_kafka\S* import (\([^)]*|.*)\b(Producer|Consumer|AdminClient)\b|aiokafka\.AIOKafkaConsumer"
+    assert [file.name for file in ROOT.glob("Tests/Interop/*/test_*.py") if re.search(plain, file.read_text())] == []

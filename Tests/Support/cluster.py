@@ -12,14 +12,15 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Self, TypeVar
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, PartitionMetadata
+from confluent_kafka import OFFSET_BEGINNING, KafkaError, KafkaException, Message, TopicPartition
+from confluent_kafka.admin import PartitionMetadata
 from confluent_kafka.cimpl import NewTopic
 from kafka.admin import KafkaAdminClient
 
 from Support.broker import eventually, free_port, needletail
 from Support.clients.administration import result
 from Support.clients.end_offsets import end_offset, is_end
+from Support.clients.librdkafka import AdminClient, Consumer, Producer
 from Support.deadlines import scaled
 from Support.ensemble import Ensemble, NeedletailServer
 
@@ -200,11 +201,11 @@ class Cluster(Ensemble):
         """Produces the values of each partition with acks=all."""
         errors: list[KafkaError | None] = []
         producer = Producer(self.client_config({"enable.idempotence": True, "batch.num.messages": 10}))
-        with_retries(lambda: producer.list_topics(topic, timeout=10), transient="_TRANSPORT")
+        producer.list_topics(topic, timeout=10)
         for partition, batch in values.items():
             for value in batch:
                 producer.produce(topic, value, partition=partition, on_delivery=lambda error, _: errors.append(error))
-        unsent = producer.flush(scaled(30))
+        unsent = producer.flush(30)
         assert not unsent and not any(errors), f"cannot write to {topic}: {set(map(str, errors))}"
 
     def read(self, topic: str) -> dict[int, list[Message]]:
@@ -213,11 +214,11 @@ class Cluster(Ensemble):
         unfinished = set(found)
         config = {"group.id": "unused", "enable.auto.commit": False, "enable.partition.eof": True, "check.crcs": True}
         with Consumer(self.client_config(config | {"fetch.wait.max.ms": 10})) as consumer:
-            with_retries(lambda: consumer.list_topics(topic, timeout=10), transient="_TRANSPORT")
+            consumer.list_topics(topic, timeout=10)
             ends = {index: end_offset(consumer, topic, index) for index in found}
             consumer.assign([TopicPartition(topic, index, OFFSET_BEGINNING) for index in found])
             while unfinished:
-                message = consumer.poll(scaled(30))
+                message = consumer.poll(30)
                 assert message is not None, f"cannot read partitions {unfinished} of {topic}"
                 error, partition = message.error(), message.partition() or 0
                 if error is None:
@@ -242,8 +243,7 @@ class Cluster(Ensemble):
 
     def topics(self, server: NeedletailServer | None = None) -> dict[str, list[PartitionMetadata]]:
         admin = AdminClient(self.client_config({"bootstrap.servers": (server or self.running[0]).bootstrap}))
-        # A broker that has just recovered may still close connections, and librdkafka does not repeat this request.
-        topics = with_retries(lambda: admin.list_topics(timeout=10), transient="_TRANSPORT", seconds=10).topics
+        topics = admin.list_topics(timeout=10).topics
         return {name: [p for _, p in sorted(topic.partitions.items())] for name, topic in topics.items()}
 
     def voters(self) -> dict[int, str]:

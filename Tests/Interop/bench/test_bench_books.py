@@ -1,11 +1,11 @@
 """The load generator accounts for every record, also when brokers hang, die or lose data."""
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient
+from confluent_kafka import TopicPartition
 
 from Support.broker import needletail
 from Support.clients.bench_runs import measure, started, workload_file
+from Support.clients.librdkafka import AdminClient, Consumer, Producer
 from Support.cluster import STEADY_ROLES
 
 

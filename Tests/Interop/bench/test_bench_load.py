@@ -6,12 +6,12 @@ import subprocess
 import time
 
 import pytest
-from confluent_kafka import Producer, TopicPartition
-from confluent_kafka.admin import AdminClient
+from confluent_kafka import TopicPartition
 from kafka.partitioner.default import murmur2
 
 from Support.broker import Broker, binary, needletail
 from Support.clients.bench_runs import measure, started
+from Support.clients.librdkafka import AdminClient, Producer
 
 
 def bench(broker: Broker, topic: str, workload: str) -> tuple[dict, str]:

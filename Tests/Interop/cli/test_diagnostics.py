@@ -5,11 +5,12 @@ import shutil
 import socket
 
 import pytest
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
+from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
 
 from Support.broker import ROOT, eventually, needletail
 from Support.clients.administration import result
 from Support.clients.clients import create_topic
+from Support.clients.librdkafka import AdminClient
 from Support.ports import free_port
 
 

@@ -17,9 +17,9 @@ from pathlib import Path
 from tempfile import mkdtemp
 
 import pytest
-from confluent_kafka.admin import AdminClient
 
 from Support.broker import READY, ROOT, binary, eventually
+from Support.clients.librdkafka import AdminClient
 from Support.ports import free_port
 
 GUIDE = (ROOT / "docs/start/getting-started.md").read_text()

@@ -4,12 +4,13 @@ import json
 import time
 
 import pytest
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import NewTopic
 
 from kazoo.exceptions import NoAuthError, NoNodeError
 
 from Support.broker import eventually, needletail
 from Support.clients.coordination import client, connected, stopped
+from Support.clients.librdkafka import AdminClient
 from Support.ensemble import Ensemble, is_reference
 
 pytestmark = pytest.mark.skipif(is_reference(), reason="ZooKeeper has no brokers")

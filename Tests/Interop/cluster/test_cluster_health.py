@@ -3,12 +3,13 @@
 import json
 
 import pytest
-from confluent_kafka.admin import AdminClient, NewPartitions
+from confluent_kafka.admin import NewPartitions
 from kafka.admin import KafkaAdminClient
 from kafka.errors import KafkaError
 
 from Support.broker import eventually
 from Support.clients.administration import code, result
+from Support.clients.librdkafka import AdminClient
 from Support.cluster import LATEST_VERSION, SHORT_WAITS, http_get, logged, metric, random_id, refused_start
 from Support.faults import volumes
 from Support.formats.wire import batch

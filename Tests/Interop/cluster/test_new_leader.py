@@ -4,11 +4,11 @@ import struct
 from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
-from confluent_kafka import Producer
 
 from Interop import totals
 from Support.broker import eventually, needletail
 from Support.clients import isolated_reader
+from Support.clients.librdkafka import Producer
 from Support.formats.share_wire import call
 from Support.formats.wire import LIST_OFFSETS, Connection, string
 

@@ -9,11 +9,11 @@ from contextlib import closing
 
 import pytest
 from confluent_kafka import KafkaException
-from confluent_kafka.admin import AdminClient
 
 from Support.broker import binary, eventually, needletail
 from Support.clients.administration import result
 from Support.clients.http_api import API
+from Support.clients.librdkafka import AdminClient
 from Support.cluster import STEADY_ROLES, Cluster
 from Support.features.mirroring import mirror
 from Support.servers.split_cluster import SplitCluster

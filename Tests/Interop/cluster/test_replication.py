@@ -7,11 +7,12 @@ import time
 from collections import Counter, defaultdict
 
 import pytest
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka import KafkaException, TopicPartition
+from confluent_kafka.admin import NewTopic
 
 from Support.broker import eventually, needletail
 from Support.clients.end_offsets import end_offset, is_end, offset_range
+from Support.clients.librdkafka import AdminClient, Consumer, Producer
 from Support.ensemble import is_reference
 
 pytestmark = pytest.mark.skipif(is_reference(), reason="ZooKeeper has no topics")

@@ -4,9 +4,9 @@ import subprocess
 import time
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually
+from Support.clients.librdkafka import Producer
 from Support.cluster import STEADY_ROLES, logged, metric
 
 # While the file exists, the first data loop appears to use a whole core.

@@ -1,11 +1,11 @@
 """Replicas that were away while records were deleted."""
 
 import pytest
-from confluent_kafka import Producer, TopicPartition
-from confluent_kafka.admin import AdminClient
+from confluent_kafka import TopicPartition
 
 from Support.broker import eventually
 from Support.clients.administration import result
+from Support.clients.librdkafka import AdminClient, Producer
 from Support.cluster import logged, metric
 
 EAGER = {"log.cleaner.backoff.ms": 100, "log.retention.check.interval.ms": 200}

@@ -5,13 +5,12 @@ import threading
 import time
 
 import pytest
-from confluent_kafka import Producer
-from confluent_kafka.admin import AdminClient
 from kafka.admin import KafkaAdminClient
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 
 from Support.broker import eventually, needletail
+from Support.clients.librdkafka import AdminClient, Producer
 from Support.ensemble import is_reference
 from Interop.cluster.test_replication import PARTITIONS, Load, bootstrap, create, is_whole, partitions
 

@@ -6,12 +6,11 @@ import urllib.request
 from contextlib import closing, contextmanager, nullcontext
 
 import pytest
-from confluent_kafka import AcknowledgeType, Consumer, Producer, TopicPartition
+from confluent_kafka import AcknowledgeType, TopicPartition
 from confluent_kafka.admin import (
     AclBinding,
     AclOperation,
     AclPermissionType,
-    AdminClient,
     ConfigResource,
     NewTopic,
     ResourcePatternType,
@@ -27,6 +26,7 @@ from Support.clients.administration import result
 from Support.clients.browser import Console, chromium, segment
 from Support.clients.coordination import client
 from Support.clients.http_api import API
+from Support.clients.librdkafka import AdminClient, Consumer, Producer
 from Support.clients.share_workers import DELIVER_AT, drain, now_ms, poll, settle, share_consumer
 from Support.cluster import Cluster, with_retries
 from Support.faults.isolation import HAS_NAMESPACES, private_network

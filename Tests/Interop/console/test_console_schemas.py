@@ -5,7 +5,6 @@ from contextlib import closing, nullcontext
 
 import jsonschema
 import pytest
-from confluent_kafka import Producer
 from confluent_kafka.schema_registry import SchemaRegistryClient, header_schema_id_serializer
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
@@ -13,6 +12,7 @@ from playwright.sync_api import expect
 
 from Support.clients.browser import Console, chromium, segment
 from Support.clients.http_api import API
+from Support.clients.librdkafka import Producer
 from Support.clients.registry import avro, framed, send, start
 from Support.cluster import Cluster
 from Support.faults.isolation import HAS_NAMESPACES, private_network

@@ -8,10 +8,11 @@ import time
 from pathlib import Path
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import TopicPartition
 
 from Support.broker import eventually
 from Support.clients.http_api import API
+from Support.clients.librdkafka import Consumer, Producer
 from Support.cluster import Cluster, with_retries
 
 # Later than the transaction markers, which a lookup by time would find otherwise.

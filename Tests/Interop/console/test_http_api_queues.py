@@ -8,10 +8,11 @@ from contextlib import closing
 
 import jsonschema_rs
 import pytest
-from confluent_kafka import AcknowledgeType, Consumer, Producer
+from confluent_kafka import AcknowledgeType
 
 from Support.broker import binary, eventually
 from Support.clients.http_api import API
+from Support.clients.librdkafka import Consumer, Producer
 from Support.clients.share_workers import DELIVER_AT, drain, now_ms, poll, share_consumer
 from Support.cluster import Cluster
 from Support.features.queues import PROPERTIES, Queue

@@ -12,10 +12,11 @@ import urllib.request
 from contextlib import ExitStack, closing
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import TopicPartition
 
 from Support.broker import eventually, needletail
 from Support.clients.coordination import client
+from Support.clients.librdkafka import Consumer, Producer
 from Support.cluster import http_get, logged
 from Support.faults.faulty_cluster import DAY, FaultyCluster, unavailable_reason
 from Support.formats.wire import Connection, batch, fetch_body, frame

@@ -9,14 +9,14 @@ import time
 import urllib.request
 from pathlib import Path
 
-import aiokafka
 import kafka
 import pytest
-from confluent_kafka import Consumer, Producer
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import NewTopic
 
 from Interop import workers
 from Support.broker import eventually, needletail
+from Support.clients.aiokafka_consumer import AIOKafkaConsumer
+from Support.clients.librdkafka import AdminClient, Consumer, Producer
 from Support.ensemble import is_reference
 
 pytestmark = pytest.mark.skipif(is_reference(), reason="ZooKeeper has no groups")
@@ -99,7 +99,7 @@ def with_aiokafka(bootstrap, topic):
         loop = asyncio.new_event_loop()
 
         async def start():
-            consumer = aiokafka.AIOKafkaConsumer(topic, bootstrap_servers=bootstrap, group_id=f"g-{topic}", auto_offset_reset="earliest")
+            consumer = AIOKafkaConsumer(topic, bootstrap_servers=bootstrap, group_id=f"g-{topic}", auto_offset_reset="earliest")
             await consumer.start()
             return consumer
         consumer = loop.run_until_complete(start())

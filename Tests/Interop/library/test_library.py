@@ -9,11 +9,11 @@ from contextlib import ExitStack, closing
 from itertools import chain, count
 
 import pytest
-from confluent_kafka import Consumer
 
 from Support.broker import Broker, eventually, free_port, needletail
 from Support.clients.coordination import client
 from Support.clients.library import QUICK, ROOT, check, running
+from Support.clients.librdkafka import Consumer
 from Support.cluster import SHORT_WAITS, Cluster
 from Support.servers.secured import SecuredCluster, password
 

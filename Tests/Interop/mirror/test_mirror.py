@@ -3,12 +3,13 @@
 import json
 
 import pytest
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, ConfigResource
+from confluent_kafka import KafkaError, KafkaException, TopicPartition
+from confluent_kafka.admin import ConfigResource
 
 from Support.broker import eventually, needletail
 from Support.clients.administration import result
 from Support.clients.clients import AioKafka, KafkaPython, Kcat
+from Support.clients.librdkafka import AdminClient, Consumer, Producer
 from Support.cluster import with_retries
 from Support.features.mirroring import RunningMirror, bounds, mirror, rows, transactional_producer
 from Support.formats.share_wire import GROUP_RESOURCE, Group

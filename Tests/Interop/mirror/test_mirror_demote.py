@@ -4,9 +4,9 @@ import json
 import subprocess
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import binary, eventually, needletail
+from Support.clients.librdkafka import Producer
 from Support.clients.registry import send
 from Support.features.mirroring import bounds, mirror, rows, transactional_producer
 from Support.features.tiering import TIERED, leader, numbered, properties, wait_evicted

@@ -4,12 +4,12 @@ import shutil
 import struct
 
 import pytest
-from confluent_kafka import Producer, TopicPartition
-from confluent_kafka.admin import AdminClient
+from confluent_kafka import TopicPartition
 from kafka.record.util import calc_crc32c
 
 from Support.broker import eventually
 from Support.clients.administration import result
+from Support.clients.librdkafka import AdminClient, Producer
 from Support.features.mirroring import RunningMirror, bounds, mirror, rows
 from Support.formats.wire import Connection, batch
 from Support.servers.secured import SecuredCluster, sasl_config, write_config

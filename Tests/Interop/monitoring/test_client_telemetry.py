@@ -9,10 +9,10 @@ import lz4.frame
 import pytest
 import snappy
 import zstandard
-from confluent_kafka import Consumer, Producer
 
 from Support.broker import eventually
 from Support.clients.http_api import API
+from Support.clients.librdkafka import Consumer, Producer
 from Support.cluster import Cluster, http_get, logged, metric
 from Support.features.monitoring import promtool, samples
 from Support.formats import wire

@@ -7,15 +7,10 @@ from contextlib import closing
 from http.client import HTTPConnection, HTTPSConnection
 
 import pytest
-from confluent_kafka.admin import (
-    AclOperation,
-    AdminClient,
-    ScramCredentialInfo,
-    ScramMechanism,
-    UserScramCredentialUpsertion,
-)
+from confluent_kafka.admin import AclOperation, ScramCredentialInfo, ScramMechanism, UserScramCredentialUpsertion
 
 from Support.broker import Broker, eventually
+from Support.clients.librdkafka import AdminClient
 from Support.cluster import logged
 from Support.ports import free_port
 from Support.servers.certificates import Authority

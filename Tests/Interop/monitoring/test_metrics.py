@@ -5,12 +5,12 @@ import struct
 import time
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient
+from confluent_kafka import TopicPartition
 
 from Support.broker import eventually, free_port
 from Support.clients.administration import result
 from Support.clients.commands import Commands
+from Support.clients.librdkafka import AdminClient, Consumer, Producer
 from Support.cluster import Cluster, http_get, logged, metric, with_retries
 from Support.features.monitoring import FILES, TARGET_LABELS, alert_queries, dashboard_queries, promtool, samples
 from Support.formats.wire import FETCH, PRODUCE, Connection, batch, fetch_body, produce_body

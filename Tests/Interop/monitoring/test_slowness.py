@@ -6,11 +6,11 @@ import time
 from contextlib import closing
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually
 from Support.clients.commands import objects
 from Support.clients.http_api import API
+from Support.clients.librdkafka import Producer
 from Support.cluster import STEADY_ROLES, Cluster, http_get, metric
 from Support.features.monitoring import samples
 

@@ -7,7 +7,7 @@ import confluent_kafka
 import kafka
 import pytest
 from confluent_kafka import KafkaException
-from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic, OffsetSpec
+from confluent_kafka.admin import NewPartitions, NewTopic, OffsetSpec
 from kafka import errors
 from kafka.admin import ConfigResource as PyConfigResource
 from kafka.admin import ConfigResourceType as PyType
@@ -16,6 +16,7 @@ from kafka.admin import KafkaAdminClient
 from Support.clients.administration import code, result, topic_id, write
 from Support.broker import eventually
 from Support.clients.clients import ALL, RECENT, Record, confluent_consumer, create_topic
+from Support.clients.librdkafka import AdminClient
 
 
 # --- topics ---

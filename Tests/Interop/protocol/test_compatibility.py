@@ -7,12 +7,13 @@ import struct
 import aiokafka
 import pytest
 from aiokafka.errors import ProducerFenced
-from confluent_kafka import IsolationLevel, Producer, TopicPartition
+from confluent_kafka import IsolationLevel, TopicPartition
 from confluent_kafka.admin import OffsetSpec
 
 from Support.broker import eventually
 from Support.clients.administration import result
 from Support.clients.clients import create_topic
+from Support.clients.librdkafka import Producer
 from Support.ensemble import is_reference
 from Support.formats.wire import Connection, batch, fetch_body, string
 

@@ -6,10 +6,11 @@ import urllib.request
 from contextlib import ExitStack
 
 import pytest
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
+from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
 
 from Support.broker import Broker, eventually, free_port
 from Support.clients.administration import result
+from Support.clients.librdkafka import AdminClient
 from Support.formats.wire import Connection, string
 
 ALTER_CLIENT_QUOTAS = 49

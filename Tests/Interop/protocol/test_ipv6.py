@@ -6,12 +6,12 @@ import socket
 from pathlib import Path
 
 import pytest
-from confluent_kafka import Producer
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl
 
 from Support.broker import BrokerDied, eventually, needletail
+from Support.clients.librdkafka import Producer
 from Support.faults import syscall_filter
 from Support.faults.isolation import needs_namespaces, private_network, run, with_mounts
 from Support.formats.wire import frame

@@ -6,9 +6,9 @@ import signal
 from pathlib import Path
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually, needletail
+from Support.clients.librdkafka import Producer
 from Support.cluster import LATEST_VERSION, logged
 from Support.formats.share_wire import Client, call, error, one_broker
 from Support.servers.split_cluster import SplitCluster

@@ -2,10 +2,10 @@
 
 import pytest
 from confluent_kafka import ConsumerGroupTopicPartitions, TopicPartition
-from confluent_kafka.admin import AdminClient
 
 from Support.broker import eventually
 from Support.clients.administration import result
+from Support.clients.librdkafka import AdminClient
 from Support.cluster import Cluster
 from Support.formats.share_wire import (
     ACCEPT,

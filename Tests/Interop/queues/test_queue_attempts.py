@@ -8,9 +8,9 @@ import threading
 from contextlib import closing, contextmanager, suppress
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import binary, eventually, free_port
+from Support.clients.librdkafka import Producer
 from Support.cluster import Cluster, http_get
 from Support.ensemble import is_reference
 from Support.features.queues import PROPERTIES, Queue, waiting_for

@@ -6,9 +6,9 @@ import signal
 from contextlib import closing
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import needletail, suspend
+from Support.clients.librdkafka import Producer
 from Support.clients.share_workers import DELIVER_AT, drain, now_ms, share_consumer
 from Support.cluster import Cluster
 from Support.ensemble import is_reference

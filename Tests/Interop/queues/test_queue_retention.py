@@ -4,9 +4,10 @@ import json
 from contextlib import closing
 
 import pytest
-from confluent_kafka import AcknowledgeType, KafkaError, Producer
+from confluent_kafka import AcknowledgeType, KafkaError
 
 from Support.broker import eventually
+from Support.clients.librdkafka import Producer
 from Support.clients.share_workers import DELIVER_AT, drain, now_ms, poll, share_consumer
 from Support.cluster import Cluster, logged
 from Support.ensemble import is_reference

@@ -8,9 +8,9 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually, needletail
+from Support.clients.librdkafka import Producer
 from Support.cluster import Cluster
 from Support.ensemble import is_reference
 from Support.features.queues import ECHO, PROPERTIES, Queue

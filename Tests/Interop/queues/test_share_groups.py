@@ -9,11 +9,11 @@ import time
 from contextlib import closing
 
 import pytest
-from confluent_kafka import AcknowledgeType, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient
+from confluent_kafka import AcknowledgeType, TopicPartition
 
 from Support import ROOT
 from Support.broker import eventually
+from Support.clients.librdkafka import AdminClient, Producer
 from Support.clients.share_workers import DELIVER_AT, drain, now_ms, poll, produce, settle, share_consumer
 from Support.cluster import Cluster, http_get, logged, metric
 from Support.ensemble import is_reference

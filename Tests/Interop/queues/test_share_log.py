@@ -1,9 +1,9 @@
 """Queues on logs with gaps, markers, large batches and odd times, on one broker."""
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually
+from Support.clients.librdkafka import Producer
 from Support.clients.share_workers import now_ms
 from Support.ensemble import is_reference
 from Support.formats.share_wire import (

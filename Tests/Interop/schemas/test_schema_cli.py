@@ -6,7 +6,6 @@ import subprocess
 from contextlib import closing
 
 import pytest
-from confluent_kafka import Producer
 from confluent_kafka.schema_registry import SchemaRegistryClient, header_schema_id_serializer
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
@@ -15,6 +14,7 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf.api_pb2 import Method
 
 from Support.broker import needletail
+from Support.clients.librdkafka import Producer
 from Support.clients.registry import avro, framed, send, start
 from Support.cluster import Cluster
 from Support.ports import free_port

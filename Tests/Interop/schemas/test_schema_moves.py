@@ -3,9 +3,9 @@
 import json
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually
+from Support.clients.librdkafka import Producer
 from Support.clients.registry import avro, enable, framed, start
 from Support.features.mirroring import RunningMirror, bounds, mirror
 from Support.features.tiering import RETAINED, TIERED, properties, wait_restore_point

@@ -8,10 +8,9 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from confluent_kafka import Producer
-
 from Support.broker import binary, eventually, needletail
 from Support.clients.http_api import basic
+from Support.clients.librdkafka import Producer
 from Support.clients.registry import LISTENER, Registry, avro, enable, framed, send, start
 from Support.cluster import logged, metric
 from Support.features.mirroring import RunningMirror, mirror

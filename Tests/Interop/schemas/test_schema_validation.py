@@ -8,7 +8,6 @@ from contextlib import closing
 
 import fastavro
 import pytest
-from confluent_kafka import Producer
 from confluent_kafka.schema_registry import SchemaRegistryClient, header_schema_id_serializer
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
@@ -19,6 +18,7 @@ from kafka import KafkaProducer
 from kafka.errors import InvalidRecordError
 
 from Support.broker import eventually
+from Support.clients.librdkafka import Producer
 from Support.clients.registry import avro, framed, send, start
 from Support.cluster import Cluster, http_get, logged
 from Support.formats.random_avro import random_datum, random_schema

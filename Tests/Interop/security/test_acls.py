@@ -8,13 +8,12 @@ import time
 import kafka
 import kafka.errors
 import pytest
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicCollection, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, KafkaError, TopicCollection, TopicPartition
 from confluent_kafka.admin import (
     AclBinding,
     AclBindingFilter,
     AclOperation,
     AclPermissionType,
-    AdminClient,
     NewTopic,
     ResourcePatternType,
     ResourceType,
@@ -22,6 +21,7 @@ from confluent_kafka.admin import (
 
 from Support.broker import eventually, free_port
 from Support.clients.administration import code, result
+from Support.clients.librdkafka import AdminClient, Consumer, Producer
 from Support.cluster import CLIENT_LOG, Cluster, logged, with_retries
 from Support.formats import wire
 from Support.proxies.balancer import Balancer

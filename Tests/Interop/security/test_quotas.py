@@ -4,14 +4,15 @@ import time
 from contextlib import closing
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka import TopicPartition
+from confluent_kafka.admin import NewTopic
 from kafka.admin import KafkaAdminClient
 from kafka.errors import InvalidReplicationFactorError, ThrottlingQuotaExceededError
 
 from Support.broker import needletail
 from Support.clients.administration import result
 from Support.clients.clients import create_topic
+from Support.clients.librdkafka import AdminClient, Consumer, Producer
 from Support.cluster import http_get
 
 RECORD = b"x" * 10_000

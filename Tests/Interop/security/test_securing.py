@@ -2,10 +2,10 @@
 
 import pytest
 from confluent_kafka import KafkaException
-from confluent_kafka.admin import AdminClient
 
 from Support.broker import eventually, needletail
 from Support.clients.coordination import client
+from Support.clients.librdkafka import AdminClient
 from Support.cluster import Cluster, logged, refused_start
 from Support.formats.wire import METADATA, Connection, metadata_body
 from Support.models.workload import Workload

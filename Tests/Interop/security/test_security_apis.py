@@ -14,7 +14,6 @@ from confluent_kafka.admin import (
     AclBindingFilter,
     AclOperation,
     AclPermissionType,
-    AdminClient,
     ResourcePatternType,
     ResourceType,
     ScramCredentialInfo,
@@ -25,6 +24,7 @@ from confluent_kafka.admin import (
 
 from Support.broker import Broker, eventually, needletail
 from Support.clients.administration import code, result
+from Support.clients.librdkafka import AdminClient
 from Support.cluster import CLIENT_LOG, logged
 from Support.ensemble import is_reference
 from Support.formats.scram_session import Session, can_log_in, client_key, salted_password

@@ -4,27 +4,21 @@ import asyncio
 import base64
 import subprocess
 import time
-from contextlib import suppress
 
 import aiokafka
 import aiokafka.abc
 import kafka
 import pytest
-from confluent_kafka import Consumer, KafkaError, Producer
-from confluent_kafka.admin import (
-    AclBinding,
-    AclOperation,
-    AclPermissionType,
-    AdminClient,
-    ResourcePatternType,
-    ResourceType,
-)
+from confluent_kafka import KafkaError
+from confluent_kafka.admin import AclBinding, AclOperation, AclPermissionType, ResourcePatternType, ResourceType
 from kafka.net.sasl.oauth import AbstractTokenProvider
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl
 
 from Support.broker import eventually
+from Support.clients.aiokafka_consumer import AIOKafkaConsumer
 from Support.clients.coordination import client
+from Support.clients.librdkafka import AdminClient, Consumer, Producer
 from Support.cluster import logged
 from Support.servers.identity_provider import CLIENT_ID, CLIENT_SECRET
 from Support.servers.secured import SCRAM, TOKEN_SECRET, USERS, SecuredCluster, password, sasl_config
@@ -160,15 +154,8 @@ def test_aiokafka(cluster, topic, mechanism):
             for partition, values in VALUES.items():
                 for value in values:
                     await producer.send_and_wait(topic, value, partition=partition)
-        consumer = aiokafka.AIOKafkaConsumer(topic, auto_offset_reset="earliest", **config)
-        await consumer.start()
-        try:
+        async with AIOKafkaConsumer(topic, auto_offset_reset="earliest", **config) as consumer:
             return [await consumer.getone() for _ in range(6)]
-        finally:
-            # aiokafka does not re-authenticate, so the broker closes its connections when their sessions expire.
-            # If that has just failed a fetch, `stop` raises the cancellation of the fetch's backoff.
-            with suppress(asyncio.CancelledError):
-                await consumer.stop()
 
     assert by_partition((m.partition, m.value) for m in asyncio.run(asyncio.wait_for(run(), 60))) == VALUES
 

@@ -12,11 +12,12 @@ from pathlib import Path
 
 import pytest
 from aiokafka import AIOKafkaProducer
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import TopicPartition
 from kafka import KafkaConsumer
 
 from Support.broker import Broker, eventually, free_port
 from Support.clients.coordination import client
+from Support.clients.librdkafka import Consumer, Producer
 from Support.formats import wire
 from Support.servers.certificates import Authority, TLSConnection
 

@@ -5,10 +5,11 @@ import ssl
 import subprocess
 
 import pytest
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
+from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
 
 from Support.broker import Broker, eventually, free_port, needletail
 from Support.clients.administration import result
+from Support.clients.librdkafka import AdminClient
 from Support.cluster import logged
 from Support.servers.certificates import RSA_KEY, Authority, TLSConnection, openssl
 

@@ -3,11 +3,11 @@
 import time
 
 import pytest
-from confluent_kafka import Producer, TopicPartition
-from confluent_kafka.admin import AdminClient
+from confluent_kafka import TopicPartition
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
 from Support.broker import eventually
+from Support.clients.librdkafka import AdminClient, Producer
 from Support.cluster import logged, with_retries
 from Support.faults.bit_flips import (
     COMPACT,

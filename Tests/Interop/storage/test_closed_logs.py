@@ -3,9 +3,9 @@
 import shutil
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually
+from Support.clients.librdkafka import Producer
 from Support.cluster import Cluster, logged, metric
 
 VALUES = {partition: [b"%d" % number for number in range(30)] for partition in range(3)}

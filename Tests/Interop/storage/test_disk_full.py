@@ -7,11 +7,12 @@ from contextlib import closing, suppress
 
 import kafka
 import pytest
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import NewTopic
 from kazoo.exceptions import ConnectionLoss
 
 from Support.broker import eventually, needletail
 from Support.clients.clients import ALL, create_topic
+from Support.clients.librdkafka import AdminClient
 from Support.cluster import Cluster, http_get
 from Support.clients.coordination import client
 from Support.formats.wire import PRODUCE, Connection, batch, produce_body

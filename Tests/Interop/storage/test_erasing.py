@@ -1,10 +1,10 @@
 """The procedure in docs/use/compaction.md that removes a deleted key from the disk."""
 
-from confluent_kafka import Producer
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
+from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 
 from Support.broker import eventually
 from Support.clients.administration import result
+from Support.clients.librdkafka import AdminClient, Producer
 from Support.cluster import logged
 
 

@@ -4,12 +4,12 @@ import struct
 import time
 
 import pytest
-from confluent_kafka import Producer
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
+from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
 from Support.broker import eventually
 from Support.clients.administration import result
+from Support.clients.librdkafka import AdminClient, Producer
 from Support.cluster import SHORT_WAITS, with_retries
 from Support.faults.bit_flips import COMPACT, EXPECTED, QUICK, compact, elect_first, flip, read, start, with_control
 from Support.formats.segments import partition_batches, segment_files, written_batches

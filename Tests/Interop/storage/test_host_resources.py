@@ -6,9 +6,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from confluent_kafka.admin import AdminClient, ConfigResource
+from confluent_kafka.admin import ConfigResource
 
 from Support.broker import eventually, needletail
+from Support.clients.librdkafka import AdminClient
 from Support.faults import syscall_filter
 from Support.faults.isolation import needs_namespaces, with_mounts
 

@@ -4,9 +4,9 @@ import json
 import os
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually, needletail
+from Support.clients.librdkafka import Producer
 from Support.cluster import metric
 from Support.faults.volumes import fingerprint
 from Support.formats.wire import FETCH, Connection, batch, fetch_body

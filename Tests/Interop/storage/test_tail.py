@@ -4,10 +4,10 @@ import random
 from pathlib import Path
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually, needletail
 from Support.clients.clients import ALL, create_topic
+from Support.clients.librdkafka import Producer
 from Support.formats.segments import segment_files
 
 

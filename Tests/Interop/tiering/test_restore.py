@@ -5,10 +5,11 @@ import tarfile
 import threading
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import TopicPartition
 
 from Support.broker import eventually
 from Support.clients.commands import run
+from Support.clients.librdkafka import Consumer, Producer
 from Support.clients.share_workers import drain, share_consumer
 from Support.features.mirroring import transactional_producer
 from Support.features.tiering import (

@@ -6,9 +6,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually, needletail
+from Support.clients.librdkafka import Producer
 from Support.clients.share_workers import now_ms
 from Support.cluster import metric
 from Support.features.backups import points

@@ -4,9 +4,9 @@ import subprocess
 from contextlib import contextmanager
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually, needletail
+from Support.clients.librdkafka import Producer
 from Support.clients.share_workers import now_ms
 from Support.cluster import SHORT_WAITS, STEADY_ROLES, metric
 from Support.features.backups import BACKED_UP, COPY_RATE, GIVE_UP_BUCKET, INTERVAL, LARGE, fill, point_files, points

@@ -4,10 +4,10 @@ import itertools
 import time
 
 import pytest
-from confluent_kafka import KafkaError, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient
+from confluent_kafka import KafkaError, TopicPartition
 
 from Support.broker import eventually, needletail
+from Support.clients.librdkafka import AdminClient, Producer
 from Support.clients.share_workers import now_ms
 from Support.cluster import metric
 from Support.features.tiering import (

@@ -4,11 +4,11 @@ import shutil
 import time
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually
 from Support.clients.clients import AioKafka, KafkaPython, Kcat
 from Support.clients.http_api import API
+from Support.clients.librdkafka import Producer
 from Support.clients.share_workers import drain, now_ms, share_consumer
 from Support.cluster import logged, metric
 from Support.features.mirroring import RunningMirror, transactional_producer

@@ -4,9 +4,9 @@ import json
 import shutil
 
 import pytest
-from confluent_kafka import Producer
 
 from Support.broker import eventually, needletail
+from Support.clients.librdkafka import Producer
 from Support.cluster import logged
 from Support.features.tiering import (
     COMPACTED,

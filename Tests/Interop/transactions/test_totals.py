@@ -2,10 +2,11 @@
 
 import threading
 
-from confluent_kafka import Producer, TopicPartition
+from confluent_kafka import TopicPartition
 
 from Interop import totals
 from Support.broker import eventually
+from Support.clients.librdkafka import Producer
 
 
 def start_worker(cluster):

@@ -12,11 +12,13 @@ from pathlib import Path
 import aiokafka
 import kafka
 import pytest
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka import KafkaException, TopicPartition
+from confluent_kafka.admin import NewTopic
 
 from Interop import totals
 from Support.broker import eventually, needletail
+from Support.clients.aiokafka_consumer import AIOKafkaConsumer
+from Support.clients.librdkafka import FREQUENT_REFRESH, AdminClient, Consumer, Producer
 from Support.ensemble import is_reference
 from Support.clients.kafka_python_copier import copy_with_kafka_python
 from Support.formats.wire import PRODUCE, Connection, batch, frame, produce_body
@@ -66,8 +68,8 @@ def test_totals_are_right_while_workers_and_brokers_die(trio):
 def copy_with_confluent(bootstrap: str, is_over) -> None:
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "copiers", "auto.offset.reset": "earliest", "enable.auto.commit": False,
                          "isolation.level": "read_committed", "session.timeout.ms": 6000,
-                         "topic.metadata.refresh.interval.ms": 2000, "metadata.max.age.ms": 900_000})
-    # The last two settings of each client, and `next_offsets`, work around librdkafka bugs as in totals.py.
+                         **FREQUENT_REFRESH})
+    # The last two settings of the producer, and `next_offsets`, work around librdkafka bugs as in totals.py.
     producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": "copier", "transaction.timeout.ms": 10_000, "linger.ms": 0,
                          "metadata.recovery.strategy": "none", "connections.max.idle.ms": 3000})
     next_offsets: Counter = Counter()
@@ -94,7 +96,7 @@ def copy_with_confluent(bootstrap: str, is_over) -> None:
 
 def copy_with_aiokafka(bootstrap: str, is_over) -> None:
     async def run():
-        consumer = aiokafka.AIOKafkaConsumer("source", bootstrap_servers=bootstrap, group_id="copiers", auto_offset_reset="earliest",
+        consumer = AIOKafkaConsumer("source", bootstrap_servers=bootstrap, group_id="copiers", auto_offset_reset="earliest",
                                              enable_auto_commit=False, isolation_level="read_committed", session_timeout_ms=6000)
         producer = aiokafka.AIOKafkaProducer(bootstrap_servers=bootstrap, transactional_id="copier", transaction_timeout_ms=10_000)
         try:

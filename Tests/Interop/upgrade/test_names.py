@@ -5,13 +5,14 @@ import struct
 import tarfile
 
 import pytest
-from confluent_kafka.admin import AdminClient, ConfigResource
+from confluent_kafka.admin import ConfigResource
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl, make_digest_acl
 
 from Support.broker import eventually
 from Support.clients.administration import code, result
 from Support.clients.coordination import client
+from Support.clients.librdkafka import AdminClient
 from Support.formats import wire
 from Support.releases.equivalent_names import (
     KELVIN,

@@ -4,12 +4,12 @@ import json
 import tarfile
 
 import pytest
-from confluent_kafka import Producer
-from confluent_kafka.admin import AdminClient, ConfigResource
+from confluent_kafka.admin import ConfigResource
 
 from Support.broker import eventually, needletail
 from Support.clients import registry
 from Support.clients.administration import result
+from Support.clients.librdkafka import AdminClient, Producer
 from Support.clients.share_workers import drain, share_consumer
 from Support.cluster import LATEST_VERSION, logged
 from Support.formats.share_wire import call, error

@@ -11,10 +11,13 @@ from dataclasses import dataclass, field
 import aiokafka
 import confluent_kafka
 import kafka
-from confluent_kafka.admin import AdminClient
+
+from Support.clients.aiokafka_consumer import AIOKafkaConsumer
+from Support.clients.librdkafka import AdminClient, Consumer, Producer
+from Support.deadlines import scaled
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
-READ_TIMEOUT = 20.0
+READ_TIMEOUT = scaled(20)
 # An hour ago: records older than the default retention would be deleted while a test looks at them.
 RECENT = int(time.time() - 3600) * 1000
 
@@ -34,17 +37,17 @@ def create_topic(bootstrap: str, topic: str, partitions: int = 1, **config) -> N
     config = {name.replace("_", "."): str(value) for name, value in config.items()}
     new = confluent_kafka.admin.NewTopic(topic, num_partitions=partitions, replication_factor=1, config=config)
     for future in admin.create_topics([new]).values():
-        future.result(15)
+        future.result(scaled(15))
 
 
-def confluent_producer(bootstrap: str, **config) -> confluent_kafka.Producer:
+def confluent_producer(bootstrap: str, **config) -> Producer:
     config = {name.replace("_", "."): value for name, value in config.items()}
-    return confluent_kafka.Producer({"bootstrap.servers": bootstrap, "log_level": 0, **config})
+    return Producer({"bootstrap.servers": bootstrap, "log_level": 0, **config})
 
 
-def confluent_consumer(bootstrap: str, **config) -> confluent_kafka.Consumer:
+def confluent_consumer(bootstrap: str, **config) -> Consumer:
     config = {name.replace("_", "."): value for name, value in config.items()}
-    return confluent_kafka.Consumer({
+    return Consumer({
         "bootstrap.servers": bootstrap, "group.id": "unused", "enable.auto.commit": False, "log_level": 0,
         "enable.partition.eof": True, "fetch.wait.max.ms": 50, **config})
 
@@ -172,7 +175,7 @@ class AioKafka:
         place = aiokafka.TopicPartition(topic, partition)
 
         async def run():
-            consumer = aiokafka.AIOKafkaConsumer(
+            consumer = AIOKafkaConsumer(
                 bootstrap_servers=bootstrap, enable_auto_commit=False, fetch_max_wait_ms=50)
             await consumer.start()
             try:
@@ -195,7 +198,7 @@ class AioKafka:
         place = aiokafka.TopicPartition(topic, partition)
 
         async def run():
-            consumer = aiokafka.AIOKafkaConsumer(bootstrap_servers=bootstrap, enable_auto_commit=False)
+            consumer = AIOKafkaConsumer(bootstrap_servers=bootstrap, enable_auto_commit=False)
             await consumer.start()
             try:
                 consumer.assign([place])

@@ -4,10 +4,11 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-from confluent_kafka import KafkaError, Producer
+from confluent_kafka import KafkaError
 
 from Support.broker import Broker
 from Support.clients.http_api import API
+from Support.clients.librdkafka import Producer
 from Support.cluster import Cluster
 from Support.ports import free_port
 

@@ -5,10 +5,11 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
+from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 
 from Support.broker import eventually
 from Support.clients.administration import result
+from Support.clients.librdkafka import AdminClient
 from Support.cluster import Cluster, logged
 from Support.ensemble import NeedletailServer
 from Support.formats.share_wire import call

@@ -5,10 +5,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from confluent_kafka import Producer
-
 from Support.broker import eventually, needletail
 from Support.clients.commands import objects
+from Support.clients.librdkafka import Producer
 from Support.cluster import Cluster
 from Support.ensemble import NeedletailServer
 from Support.features.tiering import TIERED, leader, numbered, wait_restore_point

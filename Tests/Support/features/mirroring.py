@@ -5,9 +5,10 @@ import subprocess
 from pathlib import Path
 from typing import Any, Self
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import TopicPartition
 
 from Support.broker import binary, eventually
+from Support.clients.librdkafka import Consumer, Producer
 from Support.cluster import Cluster, with_retries
 from Support.servers.secured import AUTHORIZER
 

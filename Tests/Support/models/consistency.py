@@ -22,11 +22,11 @@ from pathlib import Path
 from typing import Any
 
 from confluent_kafka import KafkaException, TopicPartition
-from confluent_kafka.admin import AdminClient
 
 from Support.broker import eventually
 from Support.clients.administration import result
 from Support.clients.isolated_reader import read
+from Support.clients.librdkafka import AdminClient
 from Support.cluster import SHORT_WAITS, Cluster, metric
 from Support.ensemble import NeedletailServer
 from Support.formats.segments import CODEC_NAMES, Batch, partition_batches

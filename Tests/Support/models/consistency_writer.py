@@ -5,9 +5,10 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from confluent_kafka import KafkaError, KafkaException, Message, Producer
+from confluent_kafka import KafkaError, KafkaException, Message
 
 from Support.clients.isolated_reader import Record
+from Support.clients.librdkafka import Producer
 from Support.cluster import Cluster, with_retries
 from Support.models.consistency_model import PartitionModel, Transaction
 

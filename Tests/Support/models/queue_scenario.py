@@ -10,9 +10,10 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-from confluent_kafka import AcknowledgeType, KafkaError, Message, Producer
+from confluent_kafka import AcknowledgeType, KafkaError, Message
 
 from Support.broker import binary, eventually, needletail
+from Support.clients.librdkafka import Producer
 from Support.clients.share_workers import DELIVER_AT, now_ms, poll, share_consumer
 from Support.cluster import Cluster, with_retries
 from Support.models.queue_model import Contents, QueueModel, check_redrive, contents, place

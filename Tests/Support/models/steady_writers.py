@@ -9,9 +9,10 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Self
 
-from confluent_kafka import KafkaError, KafkaException, Message, Producer
+from confluent_kafka import KafkaError, KafkaException, Message
 
 from Support.broker import eventually
+from Support.clients.librdkafka import Producer
 from Support.faults.faulty_cluster import FaultyCluster
 
 VALUE = bytes(2000)  # More than one full packet.

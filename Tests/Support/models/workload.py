@@ -5,12 +5,13 @@ from abc import ABC, abstractmethod
 from threading import Event, Thread
 from typing import Self
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
+from confluent_kafka import KafkaError, KafkaException, Message
 from kazoo.exceptions import KazooException
 from kazoo.handlers.threading import KazooTimeoutError
 
 from Support.broker import eventually, needletail
 from Support.clients.coordination import client
+from Support.clients.librdkafka import FREQUENT_REFRESH, Consumer, Producer
 from Support.cluster import Cluster, with_retries
 
 PARTITIONS = range(3)
@@ -82,9 +83,8 @@ class GroupConsumer(Worker):
 
     def work(self) -> None:
         config = {"group.id": "workload", "enable.auto.commit": False, "auto.offset.reset": "earliest"}
-        # librdkafka 2.16 retries offset validation at a dead leader until its next periodic metadata refresh.
-        refresh = {"topic.metadata.refresh.interval.ms": 2000, "metadata.max.age.ms": 900_000}
-        with Consumer(self.cluster.client_config(config | refresh | {"heartbeat.interval.ms": 500})) as consumer:
+        config |= FREQUENT_REFRESH | {"heartbeat.interval.ms": 500}
+        with Consumer(self.cluster.client_config(config)) as consumer:
             consumer.subscribe(["events"])
             seen: set[int] = set()
             while not self.stopping.is_set():

@@ -11,11 +11,11 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-from confluent_kafka import Producer
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
+from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 
 from Support.clients.administration import result
 from Support.clients.coordination import client
+from Support.clients.librdkafka import AdminClient, Producer
 from Support.cluster import Cluster, write_snapshot
 from Support.formats import wire
 from Support.releases.stored_data import ARCHIVES, NO_EXPIRY, RECORDED_PORTS, without_owner

@@ -13,14 +13,14 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from confluent_kafka import AcknowledgeType, Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient
+from confluent_kafka import AcknowledgeType, TopicPartition
 from kazoo.security import make_acl
 
 from Support.broker import eventually
 from Support.clients import registry
 from Support.clients.administration import result
 from Support.clients.coordination import client
+from Support.clients.librdkafka import AdminClient, Consumer, Producer
 from Support.clients.share_workers import drain, now_ms, poll, produce, settle, share_consumer
 from Support.cluster import Cluster, logged, write_snapshot
 from Support.features import tiering

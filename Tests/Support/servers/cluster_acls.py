@@ -1,15 +1,9 @@
 """An authorizer for tests of the ZooKeeper and HTTP ports, administered over a plaintext listener."""
 
-from confluent_kafka.admin import (
-    AclBinding,
-    AclOperation,
-    AclPermissionType,
-    AdminClient,
-    ResourcePatternType,
-    ResourceType,
-)
+from confluent_kafka.admin import AclBinding, AclOperation, AclPermissionType, ResourcePatternType, ResourceType
 
 from Support.broker import Broker
+from Support.clients.librdkafka import AdminClient
 
 AUTHORIZER = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
