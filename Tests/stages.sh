@@ -88,6 +88,8 @@ finish_ended_stages() {
             outcome[$name]=FAILED
             cat "$stage_directory/$name.log"
         fi
+        # A test that crashes leaves its servers running.
+        kill -KILL -- "-$pid" 2>/dev/null || true
         printf '%5d s  %s: %s\n' "$SECONDS" "$name" "${outcome[$name]}"
     done
 }
@@ -131,6 +133,7 @@ print_summary() {
 # SIGINT comes first, so that tests thaw their volumes and stop their servers.
 stop_stages() {
     local pid
+    [ -z "${!running[*]}" ] || echo "Stopping. '$0 --resume' continues this run." >&2
     for pid in "${!running[@]}"; do kill -INT -- "-$pid" 2>/dev/null || true; done
     for pid in "${!running[@]}"; do
         for _ in {1..50}; do kill -0 -- "-$pid" 2>/dev/null && sleep 0.1 || break; done
@@ -165,7 +168,12 @@ run_stages() {
     mkdir -p "${stage_directory%/*}"
     exec 9>"$stage_directory.lock"
     flock -n 9 || usage_error "Another run is in progress in this directory."
-    if ! $is_resuming; then
+    # An install or a build alone leaves the last run of tests for --resume.
+    local has_check=false
+    for name in "${!outcome[@]}"; do if [ "${kind[$name]}" = check ]; then has_check=true; fi; done
+    if $is_resuming; then
+        echo "Resuming: ${selection[*]}"
+    elif $has_check || ! grep -qs . "$stage_directory/selection"; then
         rm -rf "$stage_directory"
         mkdir -p "$stage_directory"
         echo "${selection[*]}" >"$stage_directory/selection"
@@ -181,10 +189,10 @@ run_stages() {
         print_progress
         start_ready_stages
     done
-    after_stages
+    if $has_check; then after_stages; fi
     print_summary
     if [[ " ${outcome[*]} " == *" FAILED "* ]]; then
-        echo "Failed. '$0 --resume' repeats only what has not passed."
+        if $has_check; then echo "Failed. '$0 --resume' repeats only what has not passed."; else echo Failed.; fi
         return 1
     fi
     echo "All passed."

@@ -53,6 +53,8 @@ def test_the_default_stages_need_only_the_debug_build_and_few_packages():
 
 def test_areas_narrow_the_qualification():
     assert stages_of("qualify", "mirror") == stages_of("mirror") < stages_of("qualify")
+    assert stages_of("qualify", "--dry-run", "mirror") == stages_of("mirror")
+    assert stages_of("qualify", "default") == stages_of("all")
 
 
 def test_every_pattern_matches_a_test(tests):

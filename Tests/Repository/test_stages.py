@@ -57,6 +57,7 @@ def test_a_failure_stops_only_what_needs_it_and_resume_repeats_the_rest(run, tmp
     output = run(code=1)
     assert ran(tmp_path) == ["build", "first", "second"]
     assert "first's output" in output and "not reached" not in output and re.search("third .* not run", output)
+    run("build")
     run("--resume", code=1)
     (tmp_path / "broken").unlink()
     assert re.search("second .* passed earlier", run("--resume"))
