@@ -12,8 +12,9 @@ SIMULATE = """#!/bin/sh
 case "$*" in
 --canaries) printf 'fresh\\nstale\\n' ;;
 *broken) echo "canary broken: fails without the bug too"; exit 1 ;;
+*crashing) exit 64 ;;
 *fresh) echo "canary fresh: found with seed 1" ;;
-*"stale --seeds"* | *"broken --seeds"*) echo "canary $5: found with seed 7" ;;
+*"stale --seeds"* | *"broken --seeds"* | *"crashing --seeds"*) echo "canary $5: found with seed 7" ;;
 *) exit 1 ;;
 esac
 """
@@ -39,6 +40,6 @@ def test_a_stale_seed_is_replaced_for_the_run_and_stored_on_request(canaries, tm
     assert (tmp_path / "canaries.txt").read_text() == TABLE.replace("stale 2", "stale 7")
 
 
-@pytest.mark.parametrize("name", ["hidden", "broken"])
+@pytest.mark.parametrize("name", ["hidden", "broken", "crashing"])
 def test_a_bug_that_no_seed_finds_and_a_seed_that_fails_without_it_are_failures(canaries, name):
     assert canaries(f"./simulate fresh {name}").returncode == 1
