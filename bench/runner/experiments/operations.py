@@ -144,3 +144,5 @@ def idle_memory(run: Run) -> None:
             target.tool("topic create few --partitions=10")
             figures = {"private MB": target.memory_mb("RssAnon"), "resident MB": target.memory_mb()}
             run.table.add("idle broker", figures, side.name)
+            if figures["private MB"] > 12 * run.pick(1, 2):
+                run.failures.append(f"{side.name} has {figures['private MB']:.0f} MB of private memory")
