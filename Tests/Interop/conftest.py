@@ -30,7 +30,7 @@ _shared: list = []
 _ensembles: list[Ensemble] = []
 
 
-# Seconds a test may take, its fixtures apart.
+# Seconds that a test may take, and its setup and its teardown too.
 TEST_SECONDS = int(scaled(240))
 # The campaign of failures may be asked to go on for longer.
 TEST_SECONDS += int(float(os.environ.get("REPLICATION_SECONDS", 0)))
@@ -43,7 +43,7 @@ def pytest_sessionstart(session):
     if session.config.option.collectonly:
         return
     if not is_reference() and not os.access(binary(), os.X_OK):
-        pytest.exit(f"no program at {binary()}: build it, or name it by NEEDLETAIL", returncode=4)
+        pytest.exit(f"no program at {binary()}: build it, or set NEEDLETAIL=$PWD/.build/debug/needletail", returncode=4)
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -73,6 +73,9 @@ def pytest_runtest_call(item):
     yield
     signal.alarm(0)
     signal.signal(signal.SIGALRM, before)
+
+
+pytest_runtest_setup = pytest_runtest_teardown = pytest_runtest_call
 
 
 @pytest.fixture(scope="module", autouse=True)

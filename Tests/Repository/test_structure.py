@@ -86,5 +86,6 @@ def test_no_lookup_of_a_broker_property_has_a_literal_fallback():
 
 
 def test_interop_tests_use_the_wrappers_of_their_clients():
-    plain = r"from confluent_kafka\S* import (\([^)]*|.*)\b(Producer|Consumer|AdminClient)\b|aiokafka\.AIOKafkaConsumer"
+    plain = r"(from confluent_kafka\S* import (\([^)]*|.*)\b|confluent_kafka[.a-z]+)(Producer|Consumer|AdminClient)\b"
+    plain += r"|aiokafka\.AIOKafkaConsumer"
     assert [file.name for file in ROOT.glob("Tests/Interop/*/test_*.py") if re.search(plain, file.read_text())] == []

@@ -95,7 +95,7 @@ def test_a_partial_copy_does_not_replace_a_sole_replica_that_is_away(new_cluster
 
 
 def test_a_paused_broker_keeps_the_records_that_an_unclean_election_gave_up(new_cluster):
-    cluster = new_cluster(3, SHORT_WAITS).start()
+    cluster = new_cluster(3, SHORT_WAITS | {"broker.session.timeout.ms": 3000}).start()
     first, _, away = cluster.servers
     cluster.create("t", [[3]])
     cluster.write("t", {0: [b"only copy"]})

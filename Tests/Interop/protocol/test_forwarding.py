@@ -11,6 +11,7 @@ from kafka.errors import KafkaError
 from Support.proxies.balancer import Balancer
 from Support.broker import eventually, free_port
 from Support.clients.clients import AioKafka, Confluent, KafkaPython, Record, confluent_consumer, confluent_producer, create_topic
+from Support.clients.librdkafka import AdminClient
 from Support.ensemble import is_reference
 
 pytestmark = pytest.mark.skipif(is_reference(), reason="ZooKeeper has no brokers")
@@ -64,7 +65,7 @@ def brokers(bootstrap: str) -> set[int]:
 
 
 def leaders(bootstrap: str, topic: str) -> set[int]:
-    found = confluent_kafka.admin.AdminClient({"bootstrap.servers": bootstrap}).list_topics(topic, 10)
+    found = AdminClient({"bootstrap.servers": bootstrap}).list_topics(topic, 10)
     return {partition.leader for partition in found.topics[topic].partitions.values()}
 
 

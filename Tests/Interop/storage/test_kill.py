@@ -10,6 +10,7 @@ import kafka
 import pytest
 
 from Support.clients.clients import ALL, confluent_producer, create_topic
+from Support.clients.librdkafka import Consumer
 
 PARTITIONS = 4
 
@@ -160,7 +161,7 @@ def test_readers_go_on_through_kills(make_broker, topic):
     """A consumer that stays connected reads every record once, whatever happens to the broker."""
     broker = make_broker()
     create_topic(broker.bootstrap, topic)
-    consumer = confluent_kafka.Consumer({
+    consumer = Consumer({
         "bootstrap.servers": broker.bootstrap, "group.id": "unused", "log_level": 0, "enable.auto.commit": False,
         "reconnect.backoff.ms": 20, "reconnect.backoff.max.ms": 100, "auto.offset.reset": "error"})
     consumer.assign([confluent_kafka.TopicPartition(topic, 0, 0)])
