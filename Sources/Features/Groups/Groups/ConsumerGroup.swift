@@ -190,19 +190,16 @@ final class ConsumerGroup: AssignedGroup {
     }
 
     func commitCheck(for request: OffsetCommitRequest, version: Int16) -> CommitCheck {
-        let epoch = request.generationIdOrMemberEpoch
-        let error = errorForOffsetFetch(by: request.memberId, epoch: epoch, version: version)
-        guard error == .staleMemberEpoch, let member = members[request.memberId], epoch < member.epoch else {
-            return { _, _, _ in error }
+        let (id, epoch) = (request.memberId, request.generationIdOrMemberEpoch)
+        if members.offsetError(from: id, epoch: epoch, version: version) == nil { return { _, _, _ in nil } }
+        return { [members] _, topic, partition in
+            members.offsetError(from: id, epoch: epoch, version: version) {
+                $0.assigned[topic, partition] ?? $0.revoking[topic, partition]
+            }
         }
-        // An earlier epoch is valid for a partition that the member has held since then (KIP-1251).
-        return { _, topic, partition in member.assigned[topic, partition] ?? .max <= epoch ? nil : error }
     }
 
-    func errorForOffsetFetch(by memberID: String, epoch: Int32, version: Int16) -> ErrorCode? {
-        guard let member = members[memberID] else { return epoch < 0 && isEmpty ? nil : .unknownMemberId }
-        if member.classic != nil { return epoch == member.epoch ? nil : .illegalGeneration }
-        if version < 9 { return .unsupportedVersion }
-        return epoch == member.epoch ? nil : .staleMemberEpoch
+    func errorForOffsetFetch(by member: String, epoch: Int32, version: Int16) -> ErrorCode? {
+        members.offsetError(from: member, epoch: epoch, version: version)
     }
 }

@@ -65,6 +65,7 @@ struct ConsumerMember: GroupMember, Equatable, Sendable {
     }
 
     var name: String { "member \(instanceID.map { "\($0) (\(id))" } ?? id) of client \(clientID) at \(host.drop { $0 == "/" })" }
+    var isClassic: Bool { classic != nil }
     var revocationTimeoutMs: Int32? { state == .unrevoked ? rebalanceTimeoutMs : nil }
 
     var byteCount: Int {

@@ -15,6 +15,12 @@ protocol GroupMember {
     var revocationTimeoutMs: Int32? { get }
     /// Its share of the shard's memory limit.
     var byteCount: Int { get }
+    /// Whether it speaks the classic protocol, whose requests have other versions and errors.
+    var isClassic: Bool { get }
+}
+
+extension GroupMember {
+    var isClassic: Bool { false }
 }
 
 /// The members and epochs of an `AssignedGroup`, and the checks of a request against them.
@@ -110,6 +116,19 @@ final class Membership<Member: GroupMember> {
             "The \(type.rawValue) group member has a \(sent < member.epoch ? "smaller" : "greater") member epoch (\(sent)) "
                 + "than the one known by the group coordinator (\(member.epoch)). "
                 + "The member must abandon all its partitions and rejoin.")
+    }
+
+    /// Checks the sender of an offset commit or fetch.
+    ///
+    /// - Parameter heldSince: the epoch in which the member got the partition, if it has not revoked it yet. A commit
+    ///   may carry any epoch from then on, so that a rebalance aborts no transaction (KIP-1251).
+    func offsetError(
+        from id: String, epoch sent: Int32, version: Int16, heldSince: (Member) -> Int32? = { _ in nil }
+    ) -> ErrorCode? {
+        guard let member = members[id] else { return sent < 0 && members.isEmpty ? nil : .unknownMemberId }
+        if version < 9, !member.isClassic { return .unsupportedVersion }
+        if sent == member.epoch || sent < member.epoch && heldSince(member) ?? .max <= sent { return nil }
+        return member.isClassic ? .illegalGeneration : .staleMemberEpoch
     }
 
     func checkCapacity(for id: String, instance: String? = nil, sizeMax: Int) throws(GroupRefusal) {

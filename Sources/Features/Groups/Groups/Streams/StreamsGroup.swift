@@ -249,27 +249,19 @@ final class StreamsGroup: AssignedGroup {
     }
 
     func commitCheck(for request: OffsetCommitRequest, version: Int16) -> CommitCheck {
-        let epoch = request.generationIdOrMemberEpoch
-        let current = members[request.memberId]?.current
+        let (id, epoch) = (request.memberId, request.generationIdOrMemberEpoch)
+        let activeSince = members[id]?.current.activeSince
         return { [self] topic, _, partition in
-            guard let current else { return epoch < 0 && isEmpty ? nil : .unknownMemberId }
-            if version < 9 { return .unsupportedVersion }
-            if let task = topology.reader(of: topic).map({ TaskID(subtopology: $0.id, partition: partition) })
-            {
-                // A rebalance must not abort the transactions of tasks that stay (KIP-1251).
-                if let since = current.activeSince[task], since <= epoch, epoch <= current.epoch {
-                    return nil
-                }
-                if current.activeSince[task] == nil, holders.hasActiveOwner(task) { return .staleMemberEpoch }
-            }
-            return epoch == current.epoch ? nil : .staleMemberEpoch
+            let task = topology.reader(of: topic).map { TaskID(subtopology: $0.id, partition: partition) }
+            let since = task.flatMap { activeSince?[$0] }
+            let error = members.offsetError(from: id, epoch: epoch, version: version) { _ in since }
+            // Unlike Kafka, refuse a commit for another member's task even in the current epoch.
+            if error == nil, since == nil, let task, holders.hasActiveOwner(task) { return .staleMemberEpoch }
+            return error
         }
     }
 
     func errorForOffsetFetch(by member: String, epoch: Int32, version: Int16) -> ErrorCode? {
-        guard let current = members[member]?.current else {
-            return epoch < 0 && isEmpty ? nil : .unknownMemberId
-        }
-        return epoch == current.epoch ? nil : .staleMemberEpoch
+        members.offsetError(from: member, epoch: epoch, version: version)
     }
 }
