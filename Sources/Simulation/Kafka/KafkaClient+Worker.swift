@@ -194,6 +194,8 @@ extension KafkaClient {
 
     private func commit(_ partition: Int32, _ offset: Int64, _ topic: KafkaWorkload.KnownTopic, _ coordinator: HostID) {
         var request = OffsetCommitRequest(group: Self.group, topic: Self.work, partition: partition, offset: offset)
+        // Some applications list a partition once for each record.
+        if offset % 4 == 1 { request.topics[0].partitions.insert(.init(partitionIndex: partition, committedOffset: -2), at: 0) }
         request.generationIdOrMemberEpoch = worker!.epoch
         (request.memberId, request.groupInstanceId) = options.isClassic ? (worker!.id, worker!.instance) : (worker!.member, nil)
         ask(request, version: 9, at: coordinator) { reply in

@@ -50,7 +50,7 @@ extension ClassicGroup {
 
     /// The leader has said who gets what.
     private func assign(_ assignments: [SyncGroupRequest.SyncGroupRequestAssignment]) {
-        let byMember = Dictionary(assignments.map { ($0.memberId.exact, $0.assignment) }) { first, _ in first }
+        let byMember = Dictionary(assignments.map { ($0.memberId.exact, $0.assignment) }) { _, last in last }
         for id in members.keys { members[id]!.assignment = byMember[id] ?? [] }
         state = .stable
         save()
@@ -111,7 +111,11 @@ extension ClassicGroup {
         rebalance(because: "\(member.name) \(cause)")
     }
 
-    func sessionEnded(_ id: String) { drop(id, because: "sent no heartbeat for \(members[id]?.sessionTimeoutMs ?? 0) ms") }
+    func sessionEnded(_ id: String) {
+        // Its heartbeats wait behind its SyncGroup request, whose response restarts the session.
+        if members[id]?.syncing != nil { return }
+        drop(id, because: "sent no heartbeat for \(members[id]?.sessionTimeoutMs ?? 0) ms")
+    }
 
     func idExpired(_ id: String) {
         guard dropUnusedID(id) else { return }

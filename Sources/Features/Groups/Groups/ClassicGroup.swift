@@ -147,11 +147,11 @@ final class ClassicGroup {
         if topicsRead?.generation != generation {
             var topics: Set<ExactText>? = []
             for member in members.values {
-                guard let found = ConsumerSubscription(member.metadata(for: name)) else {
+                guard let found = ConsumerSubscription.topics(in: member.metadata(for: name)) else {
                     topics = nil
                     break
                 }
-                topics!.formUnion(found.topics.map(\.exact))
+                topics!.formUnion(found.map(\.exact))
             }
             topicsRead = (generation, topics)
         }

@@ -16,6 +16,9 @@ struct ConsumerSubscription {
         rackID = found.rackId
     }
 
+    /// Reads only the fields of version 0, because some clients name a later version without adding its fields.
+    static func topics(in metadata: [UInt8]) -> [String]? { ConsumerSubscription([0, 0] + metadata.dropFirst(2))?.topics }
+
     private static func decode<Value: VersionedMessage>(_ bytes: [UInt8]) -> Value? {
         let bytes = bytes.span.bytes
         var at = 0

@@ -10,34 +10,36 @@ extension GroupShard {
     ) -> OffsetCommitResponse {
         let check = commitCheck(for: request, version: version, isTransactional: producer != nil)
         var answer = OffsetCommitResponse()
-        var seen: Set<TopicIDPartition> = []
-        answer.topics = request.topics.map { wanted in
+        // The last valid entry of a partition counts, as in Kafka. Going backwards writes no record for the others.
+        var stored: Set<TopicIDPartition> = []
+        answer.topics = request.topics.reversed().map { wanted in
             var topic = OffsetCommitResponse.OffsetCommitResponseTopic(
                 name: wanted.name, topicId: wanted.topicId)
             let known = version >= 10 ? image.topic(wanted.topicId) : image.topic(named: wanted.name)
-            topic.partitions = wanted.partitions.map { part in
+            topic.partitions = wanted.partitions.reversed().map { part in
                 var one = OffsetCommitResponse.OffsetCommitResponsePartition(
                     partitionIndex: part.partitionIndex)
                 guard let known, part.partitionIndex >= 0, part.partitionIndex < known.partitionCount else {
                     one.errorCode = (known == nil && version >= 10 ? ErrorCode.unknownTopicId : .unknownTopicOrPartition).rawValue
                     return one
                 }
+                let key = TopicIDPartition(topic: known.id, partition: part.partitionIndex)
                 if let refusal = check(known.name, known.id, part.partitionIndex) {
                     one.errorCode = refusal.rawValue
-                } else if part.committedOffset < -1 || !seen.insert(TopicIDPartition(topic: known.id, partition: part.partitionIndex)).inserted {
-                    one.errorCode = ErrorCode.invalidRequest.rawValue
-                } else if part.committedMetadata?.utf8.count ?? 0 > desk.settings.offsetMetadataBytesMax {
+                } else if part.committedMetadata?.utf16.count ?? 0 > desk.settings.offsetMetadataBytesMax {
                     one.errorCode = ErrorCode.offsetMetadataTooLarge.rawValue
-                } else if !hasRoom(for: part, in: request.groupId, known.name, producer) {
+                } else if !hasRoom(for: part, in: request.groupId, known.name, producer), !stored.contains(key) {
                     one.errorCode = ErrorCode.coordinatorNotAvailable.rawValue
                     hasRefusedOffsets = true
-                } else {
+                } else if stored.insert(key).inserted {
                     store(part, in: request, known.name, known.id, producer)
                 }
                 return one
             }
+            topic.partitions.reverse()
             return topic
         }
+        answer.topics.reverse()
         return answer
     }
 
@@ -51,7 +53,10 @@ extension GroupShard {
         guard let group else { return { _, _, _ in !hasEpoch ? nil : version >= 9 ? .groupIdNotFound : .illegalGeneration } }
         // A transactional producer need not name a member.
         if isTransactional, !hasEpoch, request.memberId.isEmpty, request.groupInstanceId == nil, group.storesOffsets { return { _, _, _ in nil } }
-        return group.commitCheck(for: request, version: isTransactional ? 9 : version)
+        let check = group.commitCheck(for: request, version: isTransactional ? 9 : version)
+        guard isTransactional else { return check }
+        // Producers treat this error as fatal, and the member's generation has been checked.
+        return { check($0, $1, $2).flatMap { $0 == .rebalanceInProgress ? nil : $0 } }
     }
 
     private func hasRoom(
@@ -68,7 +73,7 @@ extension GroupShard {
         let now = desk.now.timestamp
         let committed = CommittedOffset(
             offset: part.committedOffset, leaderEpoch: part.committedLeaderEpoch, metadata: part.committedMetadata ?? "", committedAt: now,
-            expiresAt: request.retentionTimeMs < 0 ? nil : Timestamp(milliseconds: now.milliseconds &+ request.retentionTimeMs), topicID: id)
+            expiresAt: request.retentionTimeMs < 0 ? nil : Timestamp(milliseconds: now.milliseconds + min(request.retentionTimeMs, .max / 2)), topicID: id)
         let place = OffsetPlace(group: request.groupId, topic: topic, partition: part.partitionIndex)
         store(committed, at: place, by: producer)
         var record = committed.record(request.groupId, topic, part.partitionIndex)

@@ -24,7 +24,7 @@ struct ListGroupsHandler: APIHandler {
     }
 
     func handle(_ request: ListGroupsRequest, _ reply: Reply<ListGroupsResponse>) {
-        let states = Set(request.statesFilter.map { $0.lowercased() })
+        let states = Set(request.statesFilter.map { $0.lowercased().filter { !$0.isWhitespace } })
         let types = Set(request.typesFilter.map { $0.lowercased() })
         let (shards, isComplete) = groups.runtime.loadedShards()
         var response = ListGroupsResponse()
