@@ -45,7 +45,7 @@ package struct Transaction: Sendable, Equatable {
     var changedAt = Timestamp.none
     /// Each transaction has an epoch of its own (KIP-890).
     var hasOwnEpochs = false
-    /// The epoch that a producer named when it asked for the next one: should it not have heard the answer, it asks again.
+    /// The previous epoch, unless another producer has taken over. InitProducerId accepts it from a producer that missed the change.
     var renewedEpoch: Int16 = -1
     /// The id before this one: its epochs were used up.
     var previousProducerID: Int64 = -1

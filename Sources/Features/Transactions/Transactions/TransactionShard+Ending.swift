@@ -74,7 +74,7 @@ extension TransactionShard {
             known.nextProducerID = next
         }
         known.epoch += 1
-        (known.hasOwnEpochs, known.renewedEpoch) = (true, -1)
+        (known.hasOwnEpochs, known.renewedEpoch) = (true, epoch)
         if known.state == .ongoing {
             known.state = request.committed ? .prepareCommit : .prepareAbort
         } else {
@@ -92,17 +92,18 @@ extension TransactionShard {
     // MARK: - Without its producer
 
     /// Ends it, and fences whoever began it.
-    func abort(_ transaction: inout Transaction, _ id: String) {
+    /// - Parameter mayRecover: no other producer has taken over, so this one may ask for the new epoch (KIP-588).
+    func abort(_ transaction: inout Transaction, _ id: String, mayRecover: Bool = false) {
         if transaction.isUsedUp, let next = producerIDs.take() { transaction.nextProducerID = next }
         transaction.epoch += 1
-        (transaction.state, transaction.hasOwnEpochs, transaction.renewedEpoch) = (.prepareAbort, true, -1)
+        (transaction.state, transaction.hasOwnEpochs, transaction.renewedEpoch) = (.prepareAbort, true, mayRecover ? transaction.epoch - 1 : -1)
         store(transaction, id)
     }
 
     func abortLate(_ id: String) {
         guard var late = transactions[id], late.state == .ongoing else { return }
         timedOut.append((id, late))
-        abort(&late, id)
+        abort(&late, id, mayRecover: true)
     }
 
     // MARK: - Markers

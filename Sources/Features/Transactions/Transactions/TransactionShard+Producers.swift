@@ -19,7 +19,9 @@ extension TransactionShard {
         if isNamed {
             let isAgain = known.renewedEpoch >= 0 && request.producerEpoch == known.renewedEpoch && request.producerId == known.producerID
                 || request.producerId == known.previousProducerID && request.producerEpoch >= Transaction.epochMax && known.epoch == 0
-            if isAgain, known.state != .ongoing { return InitProducerIdResponse(known.producerID, known.epoch) }
+            if isAgain, known.state != .ongoing, known.epoch <= Transaction.epochMax {
+                return known.state == .empty ? InitProducerIdResponse(known.producerID, known.epoch) : reset(known, id, request)
+            }
             guard isAgain || (request.producerId, request.producerEpoch) == (known.producerID, known.epoch) else {
                 return InitProducerIdResponse(version >= 4 ? .producerFenced : .invalidProducerEpoch)
             }
@@ -27,12 +29,17 @@ extension TransactionShard {
         if Canary.keepsProducerEpochs.isChosen { return InitProducerIdResponse(known.producerID, known.epoch) }
         // What its former self left open is ended first, and that one fenced; the client asks again.
         if known.state == .ongoing {
-            abort(&known, id)
+            abort(&known, id, mayRecover: isNamed)
             return InitProducerIdResponse(.concurrentTransactions)
         }
         if known.isUsedUp { return renew(known, id, request) }
         known.renewedEpoch = isNamed ? known.epoch : -1
         known.epoch += 1
+        return reset(known, id, request)
+    }
+
+    private func reset(_ known: Transaction, _ id: String, _ request: InitProducerIdRequest) -> InitProducerIdResponse {
+        var known = known
         (known.state, known.partitions, known.startedAt) = (.empty, [:], .none)
         known.timeoutMs = request.transactionTimeoutMs
         store(known, id)

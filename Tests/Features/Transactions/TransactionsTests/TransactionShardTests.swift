@@ -238,7 +238,8 @@ struct TransactionShardTests {
 
     @Test(arguments: Transaction.State.allCases, [false, true]) func `another coordinator goes on where the last one was`(state: Transaction.State, own: Bool) throws {
         let producer = try bring(fixture, to: state, own: own)
-        let before = fixture.shard.transactions["t"]!
+        var before = fixture.shard.transactions["t"]!
+        before.renewedEpoch = -1  // Kafka's record has no field for it.
         try fixture.failOver()
         #expect(fixture.shard.transactions["t"] == before)
         #expect(fixture.endings.count == (before.isPrepared ? 1 : 0), "markers are sent again")

@@ -1,5 +1,6 @@
 import BrokerRuntime
 import Messages
+import Metadata
 import Partitions
 import Requests
 import Transactions
@@ -21,17 +22,19 @@ struct AddOffsetsToTxnHandler: APIHandler {
     }
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
-        guard let topic = loop.topology.topic(named: CoordinatorKind.group.topic) else {
-            // No client has looked for a group coordinator yet. This one retries.
-            loop.post(
-                .control(
-                    ControllerCall.createTopics(
-                        [CoordinatorKind.group.topic], LoopCallback(on: loop.id) { _ in })))
+        if loop.topic(of: .group) != nil { return add(request, reply) }
+        // No client has looked for a group coordinator yet. KafkaJS would not retry an error.
+        let created = LoopCallback<[ExactText: ErrorCode]>(on: loop.id) { _ in add(request, reply) }
+        loop.post(.control(ControllerCall.createTopics([CoordinatorKind.group.topic], created)))
+    }
+
+    private func add(_ request: Request, _ reply: Reply<Response>) {
+        guard let topic = loop.topology.image.topic(named: CoordinatorKind.group.topic) else {
             return reply.fail(.coordinatorNotAvailable)
         }
         var offsets = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic(name: topic.name)
         offsets.partitions = [
-            CoordinatorKind.partition(of: request.groupId, count: Int32(topic.partitions.count))
+            CoordinatorKind.partition(of: request.groupId, count: topic.partitionCount)
         ]
         let addition = Addition(
             id: request.transactionalId, producerID: request.producerId, epoch: request.producerEpoch,
