@@ -36,6 +36,7 @@ package final class KafkaClient {
     private let port: UInt16
 
     private var links: [HostID: Link] = [:]
+    private var idleSockets: [HostID: SocketID] = [:]
     private var incoming: [HostID: [UInt8]] = [:]
     private var outgoing: [HostID: [UInt8]] = [:]
     /// In their order, all of them to one broker.
@@ -161,9 +162,18 @@ package final class KafkaClient {
     /// Unlike `isConnected`, this does not dial.
     func hasOpenConnection(to server: HostID) -> Bool { if case .open = links[server] { true } else { false } }
 
+    /// Sends later requests on a second connection. The first stays open until that one closes.
+    /// - Returns: false if it has switched before.
+    func switchConnection(to server: HostID) -> Bool {
+        guard idleSockets[server] == nil, case .open(let socket) = links[server] else { return false }
+        (idleSockets[server], links[server]) = (socket, nil)
+        return true
+    }
+
     private func server(of socket: SocketID) -> HostID? { servers.first { links[$0]?.socket == socket } }
 
     func drop(_ server: HostID, _ why: String) {
+        if let idle = idleSockets.removeValue(forKey: server) { network.close(idle) }
         guard let link = links.removeValue(forKey: server) else { return }
         world.note(place, "disconnected:", text: "\(server): \(why)")
         network.close(link.socket)

@@ -21,6 +21,7 @@ final class ShareSessions {
     private var inFlight: (request: QueueChecker.Request, queues: [Queue])?
     /// The end of the last fetch. After one with an unknown outcome, a lock may be granted at any time.
     private var lastGrant = Instant(nanoseconds: 0)
+    private var hasAbandonedRequest: Bool = false
 
     init(group: String, member: String, world: World) {
         (self.group, self.member, self.world) = (group, member, world)
@@ -32,12 +33,13 @@ final class ShareSessions {
     func abandonUnansweredRequest() {
         guard let (request, queues) = inFlight.take() else { return }
         for queue in queues { queue.tasks.resolve(nil, for: request) }
-        lastGrant = .distantFuture
+        (lastGrant, hasAbandonedRequest) = (.distantFuture, true)
     }
 
     /// Acknowledges, fetches, or both.
     /// - Parameter queues: those that the member expects at this broker. A topic's are adjacent.
     func poll(_ queues: [Queue], at broker: HostID, _ client: KafkaClient) {
+        if !client.isSteady, sessions[broker]?.epoch == 7, client.switchConnection(to: broker) { return }
         let mayAcknowledge = sessions[broker] != nil && queues.contains { !$0.tasks.isEmpty }
         let renews = mayAcknowledge && !client.isSteady && world.workload.once(in: 5)
         var message = begin(queues, at: broker, client, renews: renews)
@@ -163,7 +165,8 @@ final class ShareSessions {
         for queue in queues {
             let own = code != 0 ? code : errors.first { $0.0 == queue.key }?.1
             let error = own.flatMap { ErrorCode(rawValue: $0) }
-            if error == .invalidRequest || error == .invalidShareSessionEpoch {
+            // An abandoned request can arrive late, and advance or replace the session.
+            if error == .invalidRequest || error == .invalidShareSessionEpoch && !hasAbandonedRequest {
                 world.fail("valid share requests are accepted", "\(member) got \(error!) for \(message)")
             }
             queue.tasks.resolve(error, for: request)

@@ -68,7 +68,7 @@ def test_closing_a_session_releases_only_its_own_locks(cluster):
     """KAFKA-19953, KAFKA-19972."""
     group, topic = Group(cluster), Topic(cluster)
     topic.fill(6)
-    closed, dropped, kept = (Session(group, topic, "same") for _ in range(3))
+    closed, dropped, kept = (Session(group, topic) for _ in range(3))
     held = [[], [], []]
     for index in (0, 1, 2, 0, 1, 2):
         held[index] += (closed, dropped, kept)[index].take(1)
@@ -110,7 +110,7 @@ def test_a_closed_or_dropped_session_frees_its_place_and_a_reopened_one_needs_no
 
 
 @pytest.mark.parametrize("repeated", ["partition", "topic"])
-def test_a_partition_that_is_named_twice_is_not_partly_acknowledged(cluster, repeated):
+def test_a_partition_that_is_named_twice_gets_both_acknowledgements(cluster, repeated):
     group, topic = Group(cluster), Topic(cluster, 2)
     topic.fill(2)
     topic.fill(1, partition=1)
@@ -121,8 +121,7 @@ def test_a_partition_that_is_named_twice_is_not_partly_acknowledged(cluster, rep
         topics += again
     else:
         topics[0]["partitions"] += again[0]["partitions"]
-    assert session.acknowledge(topics) == {"INVALID_REQUEST"}
-    session.settle([first, second])
+    assert session.acknowledge(topics) == set()
     group.wait_for(topic, lag=0)
 
 

@@ -182,7 +182,13 @@ final class PendingShareCall {
 
     /// The connection has closed, so the member never sees its records.
     func abandon() {
-        (isFetching, unconfirmed) = (false, [])
+        unconfirmed = []
+        cancelFetch()
+    }
+
+    /// The response has no records, but still waits for its acknowledgements.
+    func cancelFetch() {
+        isFetching = false
         cancelDeliveries { _ in true }
         completeIfDone()
     }

@@ -33,6 +33,7 @@ package struct QueuesFeature: Feature {
     }
 
     package let metrics: ShareMetrics = ShareMetrics()
+    private let sessions: ShareSessionDirectory = ShareSessionDirectory()
 
     package init(broker: Broker) {}
 
@@ -47,7 +48,9 @@ package struct QueuesFeature: Feature {
         let shared = ShareServices(loop: loop, writer: writer, peers: peers, client: client, metrics: metrics)
         let partitions = SharePartitions(shared, writer: writer, client: client)
         registry.add(
-            ShareRequests(loop: loop, connections: services.connections, peers: peers, partitions: partitions)
+            ShareRequests(
+                loop: loop, connections: services.connections, peers: peers, partitions: partitions,
+                directory: sessions)
         )
     }
 

@@ -15,12 +15,16 @@ struct ShareCall: Sendable {
 
     let group: String
     let member: MemberHash
+    /// The connections that opened the session, and that sent this request.
     let session: SessionToken
+    let connection: SessionToken
     let context: RequestContext
     /// Of the ACLs that authorized it.
     let aclGeneration: UInt64
     var acknowledgements: [(partition: TopicIDPartition, batches: [Acknowledgement])] = []
     var fetch: Fetch?
+    /// With forwarding, `session` can be a connection that only acknowledges, and that closes when it is idle.
+    var mayLackSession: Bool = false
     var opensSession: Bool = false
     /// The member's other records are released after its acknowledgements.
     var closesSession: Bool = false
@@ -54,6 +58,7 @@ enum SharePartitionsMessage: LoopMessage {
     case call(ShareCall, LoopCallback<ShareOutcome>)
     /// The connection has another request, so its fetch must stop waiting.
     case hurry(SessionToken)
+    case abandon(SessionToken)
     case disconnected(group: String, MemberHash, SessionToken)
     case expire(group: String, TopicIDPartition, TaskExpiry)
 }

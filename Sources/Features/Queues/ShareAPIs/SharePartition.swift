@@ -145,7 +145,8 @@ final class SharePartition {
         let key = scope.key
         do throws(ShareError) {
             try active.queue.acknowledge(
-                batches, from: call.call.member, call.call.session, now: loop.turn.now)
+                batches, from: call.call.member, call.call.session, keepsSession: call.call.mayLackSession,
+                now: loop.turn.now)
         } catch {
             return call.acknowledged(in: key, error: error)
         }

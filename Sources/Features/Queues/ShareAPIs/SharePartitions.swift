@@ -21,6 +21,8 @@ package final class SharePartitions: PartitionObserver {
     private var byPartition: [ObjectIdentifier: [SharePartition]] = [:]
     /// A connection has one request at a time.
     private var calls: [SessionToken: PendingShareCall] = [:]
+    /// Those that came on another connection than their session's, by session.
+    private var otherCalls: [SessionToken: [PendingShareCall]] = [:]
     private var isCheckScheduled: Bool = false
 
     var metrics: ShareMetrics { services.metrics }
@@ -56,9 +58,10 @@ package final class SharePartitions: PartitionObserver {
         switch message {
         case .call(let call, let callback): start(call) { [loop] in loop.post(callback.mail($0)) }
         case .hurry(let session): calls[session]?.hurry()
+        case .abandon(let connection): calls[connection]?.abandon()
         case .disconnected(let group, let member, let session):
             calls[session]?.abandon()
-            for partition in partitions(of: group) { partition.release(member, in: session) }
+            end(session, of: member, in: group)
         case .expire(let group, let key, let range):
             if case .success(let partition) = partition(key, of: group) { partition.expire(range) }
         }
@@ -69,10 +72,15 @@ package final class SharePartitions: PartitionObserver {
     private func start(_ call: ShareCall, completion: @escaping (ShareOutcome) -> Void) {
         let pending = PendingShareCall(call, services, writeTimeoutMs: rules(of: call.group).writeTimeoutMs) {
             [unowned self] outcome in
-            calls[call.session] = nil
+            calls[call.connection] = nil
+            if call.connection != call.session {
+                otherCalls[call.session]?.removeAll { $0.call.connection == call.connection }
+                if otherCalls[call.session]?.isEmpty == true { otherCalls[call.session] = nil }
+            }
             completion(outcome)
         }
-        calls[call.session] = pending
+        calls[call.connection] = pending
+        if call.connection != call.session { otherCalls[call.session, default: []].append(pending) }
         var acknowledged: [SharePartition] = []
         for (key, batches) in call.acknowledgements {
             pending.acknowledging(in: key)
@@ -83,9 +91,7 @@ package final class SharePartitions: PartitionObserver {
                 acknowledged.append(partition)
             }
         }
-        if call.closesSession {
-            for partition in partitions(of: call.group) { partition.release(call.member, in: call.session) }
-        }
+        if call.closesSession { end(call.session, of: call.member, in: call.group) }
         var fetched: [SharePartition] = []
         for key in call.fetch?.partitions ?? [] {
             switch partition(key, of: call.group) {
@@ -95,6 +101,15 @@ package final class SharePartitions: PartitionObserver {
         }
         pending.start(fetchingFrom: fetched)
         for partition in acknowledged { partition.serve() }
+    }
+
+    private func end(_ session: SessionToken, of member: MemberHash, in group: String) {
+        // A fetch that still waits in the session would acquire the released records again.
+        for case let waiting? in [calls[session]] + (otherCalls[session] ?? [])
+        where waiting.call.session == session && waiting.call.member == member && waiting.call.fetch != nil {
+            waiting.cancelFetch()
+        }
+        for partition in partitions(of: group) { partition.release(member, in: session) }
     }
 
     private func partition(_ key: TopicIDPartition, of group: String) -> Result<SharePartition, ShareError> {

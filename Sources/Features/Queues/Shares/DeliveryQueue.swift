@@ -261,17 +261,21 @@ package final class DeliveryQueue {
 
     /// Applies all acknowledgements, or none.
     /// - Parameter batches: ascending, without overlaps.
+    /// - Parameter keepsSession: a renewed lock stays with the session that had it, if any.
     package func acknowledge(
-        _ batches: [Acknowledgement], from member: MemberHash, _ session: SessionToken, now: Moment
+        _ batches: [Acknowledgement], from member: MemberHash, _ session: SessionToken,
+        keepsSession: Bool = false, now: Moment
     ) throws(ShareError) {
         expireLocks(now: now)
         let batches = batches.filter { !repeatsAccept($0) }
         try check(batches, from: member)
         var renewed: [Int64] = []
+        var holder = session
         for batch in batches {
             for offset in batch.offsets {
                 guard var entry = tasks[offset], entry.state != .failed else { continue }
                 let kind = batch.kind(at: offset)
+                if kind == .renew, keepsSession, let earlier = locks[entry.lock]?.session { holder = earlier }
                 if kind != .refund, kind != .charge { locks.release(entry.lock) }
                 switch kind {
                 case .gap: tasks[offset] = nil
@@ -294,7 +298,7 @@ package final class DeliveryQueue {
             }
         }
         if renewed.isEmpty { return }
-        let (id, expiry) = lock(renewed, for: member, session, now: now)
+        let (id, expiry) = lock(renewed, for: member, holder, now: now)
         for offset in renewed {
             var entry = tasks[offset]!
             (entry.time, entry.lock) = (expiry, id)

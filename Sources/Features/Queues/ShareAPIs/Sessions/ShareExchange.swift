@@ -69,10 +69,7 @@ final class ShareExchange: DelayedRequest {
         in partition: TopicIDPartition
     ) {
         let leader = leader(of: partition)
-        guard parts[leader, default: Part()].encoded.updateValue(encoded, forKey: partition) == nil else {
-            return failAcknowledgement(
-                in: partition, ShareError(.invalidRequest, "The partition is named twice."))
-        }
+        parts[leader, default: Part()].encoded[partition] = encoded
         parts[leader]!.parsed.append((partition, parsed))
     }
 
@@ -97,19 +94,18 @@ final class ShareExchange: DelayedRequest {
         }
         (self.completion, pendingCount) = (completion, parts.count + 1)
         for broker in parts.keys.sorted() {
-            var part = parts[broker]!
-            // A partition that is named twice has an error, so none of its acknowledgements may apply.
-            part.parsed.removeAll { outcome[$0.partition]?.acknowledgeError != nil }
-            part.encoded = part.encoded.filter { outcome[$0.key]?.acknowledgeError == nil }
+            let part = parts[broker]!
             guard broker == loop.nodeID else {
                 forward(part, to: broker, epoch: closes ? -1 : opens ? 0 : 1)
                 continue
             }
             var call = ShareCall(
-                group: session.key.group.text, member: session.member, session: token, context: context,
+                group: session.key.group.text, member: session.member, session: session.token,
+                connection: token, context: context,
                 aclGeneration: loop.acls.generation)
             (call.acknowledgements, call.fetch) = (part.parsed, part.fetch)
             (call.opensSession, call.closesSession) = (opens, closes)
+            call.mayLackSession = forwards || context.origin.kind == .peer
             partitions.execute(call) { [self] in merge($0) }
         }
         merge([:])
@@ -133,13 +129,13 @@ final class ShareExchange: DelayedRequest {
         peers.interrupt(with: MessageCall(ApiVersionsRequest(), versionMax: 0), for: context, at: broker)
     }
 
-    /// `ConnectionSessions` ends the call, and the connections to other brokers close with this one.
-    func connectionClosed() {}
+    /// The connections to other brokers close with this one.
+    func connectionClosed() { partitions.send(.abandon(token), about: session.key.group.text) }
 
     // MARK: - Forwarding
 
     private func forward(_ part: Part, to broker: BrokerID, epoch: Int32) {
-        session.upstreams.insert(broker)
+        session.addUpstream(broker)
         let request = request(for: part, epoch: epoch)
         let call = MessageCall(request, versionMin: 2)
         let waitMs =

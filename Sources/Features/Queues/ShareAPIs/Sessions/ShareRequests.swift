@@ -3,7 +3,7 @@ import Configuration
 import Messages
 import Metadata
 import Partitions
-package import Requests
+import Requests
 import Shares
 import Vocabulary
 
@@ -18,13 +18,15 @@ package final class ShareRequests {
     private let connections: ClientConnections
     private let peers: PeerConnections
     private let partitions: SharePartitions
+    private let directory: ShareSessionDirectory
     private let grants: GrantCache?
     private lazy var sessionsMax: Int = loop.configs[QueueProperties.maxShareSessions]
 
-    package init(
+    init(
         loop: LoopEnvironment, connections: ClientConnections, peers: PeerConnections,
-        partitions: SharePartitions
+        partitions: SharePartitions, directory: ShareSessionDirectory
     ) {
+        self.directory = directory
         self.loop = loop
         self.connections = connections
         self.peers = peers
@@ -87,33 +89,16 @@ package final class ShareRequests {
     private func session(for request: ShareFetchRequest, isFetch: Bool, on connection: BrokerConnection)
         throws(ShareError) -> ShareSession
     {
-        let (key, sessions, epoch) = (
-            try key(of: request), sessions(of: connection), request.shareSessionEpoch
-        )
-        // A forwarding broker has checked the epoch, and names all partitions each time.
-        let isForwarded = connection.client.origin.kind == .peer
-        let session: ShareSession
-        if isForwarded || epoch == 0 {
-            guard isForwarded || isFetch else { throw ShareError(.invalidShareSessionEpoch) }
-            let acknowledges = request.topics.contains {
-                $0.partitions.contains { !$0.acknowledgementBatches.isEmpty }
-            }
-            guard isForwarded || !acknowledges else {
-                throw ShareError(
-                    .invalidRequest, "The request that opens a session cannot acknowledge records.")
-            }
-            guard let opened = sessions.open(key, limit: sessionsMax) else {
-                throw ShareError(
-                    .shareSessionLimitReached, "The broker has reached group.share.max.share.sessions.")
-            }
-            session = opened
-        } else {
-            guard let known = sessions[key] else { throw ShareError(.shareSessionNotFound) }
-            guard epoch == -1 || epoch == known.epoch else { throw ShareError(.invalidShareSessionEpoch) }
-            known.advanceEpoch()
-            session = known
+        let (key, epoch, origin) = (try key(of: request), request.shareSessionEpoch, connection.client.origin)
+        let scope: ConnectionSessions.Scope =
+            origin.kind == .peer ? .forwarded : loop.routes.forwards(for: origin) ? .connection : .broker
+        if scope != .forwarded, isFetch, epoch == 0,
+            request.topics.contains(where: { $0.partitions.contains { !$0.acknowledgementBatches.isEmpty } })
+        {
+            throw ShareError(.invalidRequest, "The request that opens a session cannot acknowledge records.")
         }
-        if epoch == -1 { sessions.close(key) }
+        let session = try sessions(of: connection).session(
+            key, of: origin.principal, epoch: epoch, isFetch: isFetch, in: scope)
         guard isFetch, epoch != -1 else { return session }
         let added = request.topics.flatMap { topic in
             topic.partitions.map { TopicIDPartition(topic: topic.topicId, partition: $0.partitionIndex) }
@@ -128,10 +113,8 @@ package final class ShareRequests {
     private func sessions(of connection: BrokerConnection) -> ConnectionSessions {
         if let known = connection.client.resource(ConnectionSessions.self) { return known }
         let token = SessionToken(loop: loop.id.index, connection: connection.id)
-        let sessions = ConnectionSessions(metrics: partitions.metrics) { [partitions] session in
-            let group = session.key.group.text
-            partitions.send(.disconnected(group: group, session.member, token), about: group)
-        }
+        let sessions = ConnectionSessions(
+            token: token, directory: directory, partitions: partitions, sessionsMax: sessionsMax)
         connection.client.resources.append(sessions)
         return sessions
     }
@@ -152,24 +135,38 @@ package final class ShareRequests {
     private func addAcknowledgements(
         of request: ShareFetchRequest, to exchange: ShareExchange, _ context: RequestContext
     ) {
+        var lists: [TopicIDPartition: [[ShareFetchRequest.AcknowledgementBatch]]] = [:]
         for topic in request.topics {
             for part in topic.partitions {
                 let partition = TopicIDPartition(topic: topic.topicId, partition: part.partitionIndex)
                 exchange.include(partition)
-                if part.acknowledgementBatches.isEmpty { continue }
-                if let error = denial(of: partition, context) {
-                    exchange.failAcknowledgement(in: partition, error)
-                } else if let batches = Self.parse(
-                    part.acknowledgementBatches, allowsRenewal: request.isRenewAck)
-                {
-                    exchange.acknowledge(batches, part.acknowledgementBatches, in: partition)
-                } else {
-                    let message =
-                        "Acknowledgement batches must be ascending, with valid types for their offsets."
-                    exchange.failAcknowledgement(in: partition, ShareError(.invalidRequest, message))
+                if !part.acknowledgementBatches.isEmpty {
+                    lists[partition, default: []].append(part.acknowledgementBatches)
                 }
             }
         }
+        for partition in lists.keys.sorted() {
+            let encoded = Self.merged(lists[partition]!)
+            if let error = denial(of: partition, context) {
+                exchange.failAcknowledgement(in: partition, error)
+            } else if let batches = Self.parse(encoded, allowsRenewal: request.isRenewAck) {
+                exchange.acknowledge(batches, encoded, in: partition)
+            } else {
+                let message = "Acknowledgement batches must be ascending, with valid types for their offsets."
+                exchange.failAcknowledgement(in: partition, ShareError(.invalidRequest, message))
+            }
+        }
+    }
+
+    /// Kafka applies only the last entry of a repeated partition. Here it replaces only batches for the same offsets.
+    private static func merged(_ lists: [[ShareFetchRequest.AcknowledgementBatch]]) -> [ShareFetchRequest
+        .AcknowledgementBatch]
+    {
+        if lists.count == 1 { return lists[0] }
+        let byRange = Dictionary(lists.joined().map { ([$0.firstOffset, $0.lastOffset], $0) }) { _, last in
+            last
+        }
+        return byRange.values.sorted { ($0.firstOffset, $0.lastOffset) < ($1.firstOffset, $1.lastOffset) }
     }
 
     private static func parse(_ batches: [ShareFetchRequest.AcknowledgementBatch], allowsRenewal: Bool)
