@@ -111,7 +111,10 @@ struct CompactionFilter {
         var hasTombstone = false
         var hasRecords = false
         func keeps(_ record: RecordView, _ payload: RawSpan) -> Bool {
-            guard !isAborted, let key = record.key else { return false }
+            if isAborted { return false }
+            guard let key = record.key else {
+                return header.offset(of: record) + 1 == plan.limit.keptEnd.value
+            }
             if let newest = payload.extracting(key).withUnsafeBytes({ latest[$0] }),
                 header.offset(of: record) < newest
             {

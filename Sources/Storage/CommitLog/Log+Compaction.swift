@@ -17,6 +17,7 @@ extension Log {
         now: Timestamp, highWatermark: Offset, settled: Offset, limit: RemovalLimit = .unlimited
     ) throws(LogError) -> CompactionNeed {
         compaction.forgetUnreadable(in: 0..<segments[0].baseOffset)
+        let limit = config.maxCompactionLagMs < .max ? limit : limit.keepingLastRecord(before: highWatermark)
         var planner: CompactionPlanner {
             CompactionPlanner(self, highWatermark: highWatermark, limit: limit, now: now)
         }

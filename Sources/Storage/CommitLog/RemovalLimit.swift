@@ -10,6 +10,8 @@ package struct RemovalLimit: Equatable, Sendable {
     private let copied: Offset
     /// How long after its expiry a record waits for an absent replica.
     private let absenceMaxMs: Int64
+    /// The batch that ends here has the log's last record, and stays.
+    private(set) var keptEnd: Offset = Offset(.max)
 
     package static let unlimited = RemovalLimit(replicated: Offset(.max), absenceMaxMs: 0)
 
@@ -19,8 +21,15 @@ package struct RemovalLimit: Equatable, Sendable {
         self.absenceMaxMs = absenceMaxMs
     }
 
+    /// Kafka never compacts a log's last record, and applications read until they have seen it.
+    func keepingLastRecord(before end: Offset) -> RemovalLimit {
+        var limit = self
+        limit.keptEnd = end
+        return limit
+    }
+
     func allows(_ removal: PendingRemoval, now: Timestamp) -> Bool {
-        guard removal.horizon <= now.milliseconds else { return false }
+        guard removal.horizon <= now.milliseconds, removal.end < keptEnd else { return false }
         if removal.end <= replicated || Canary.tombstonesIgnoreReplicas.isChosen { return true }
         return removal.end <= copied && removal.horizon.adding(absenceMaxMs) <= now.milliseconds
     }

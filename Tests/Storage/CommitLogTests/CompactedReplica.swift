@@ -16,6 +16,8 @@ final class CompactedReplica {
         var config = LogConfig()
         (config.cleanupCompact, config.cleanupDelete, config.reserveStepBytes) = (true, false, 0)
         (config.minCleanableDirtyRatio, config.deleteRetentionMs) = (0.01, 1000)
+        // With any deadline, even the last record can be removed.
+        config.maxCompactionLagMs = .max - 1
         log = try Log.create(disk: disk, topicPartition: partition, topicID: topicID, config: config, now: 0)
     }
 

@@ -24,6 +24,23 @@ struct CompactionDeadlineTests {
         #expect(try !replica.compact(at: 9000))
     }
 
+    @Test(arguments: ["a=", "marker"])
+    func `without a maximum lag the last record stays until another follows`(last: String) throws {
+        replica.log.config.maxCompactionLagMs = .max
+        try replica.write(["a": "1", "b": "1"])
+        try replica.write(["a": nil])
+        if last == "marker" { try replica.end(7, commit: false) }
+        try replica.roll()
+        try replica.compact(at: 0)
+        try replica.restart(at: 5000)
+        try replica.compact(at: 5000)
+        #expect(try replica.contents() == ["b=1", last])
+        #expect(try !replica.compact(at: 9000) && !replica.log.isRemovalBlocked(by: .unlimited, now: 9000))
+        try replica.write(["c": "1"])
+        try replica.compact(at: 9000)
+        #expect(try replica.contents().filter { $0 != "marker" } == ["b=1", "c=1"])
+    }
+
     @Test(arguments: [0, -1, 9_000_000] as [Timestamp])
     func `restarts do not extend the maximum compaction lag`(timestamp: Timestamp) throws {
         replica.log.config.maxCompactionLagMs = 5000
