@@ -93,9 +93,9 @@ struct FetchRequestFrame {
         _ frame: RawSpan, _ at: inout Int, _ version: Int16, _ topic: TopicKey
     ) throws(WireError) -> Partition {
         var partition = Partition(topic: topic, index: try readInt32(frame, &at, "partition"))
-        if version >= 9 { partition.currentLeaderEpoch = LeaderEpoch(try readInt32(frame, &at, "currentLeaderEpoch")) }
+        if version >= 9 { partition.currentLeaderEpoch = LeaderEpoch(max(-1, try readInt32(frame, &at, "currentLeaderEpoch"))) }
         partition.fetchOffset = Offset(try readInt64(frame, &at, "fetchOffset"))
-        if version >= 12 { partition.lastFetchedEpoch = LeaderEpoch(try readInt32(frame, &at, "lastFetchedEpoch")) }
+        if version >= 12 { partition.lastFetchedEpoch = LeaderEpoch(max(-1, try readInt32(frame, &at, "lastFetchedEpoch"))) }
         if version >= 5 { partition.startOffset = Offset(try readInt64(frame, &at, "logStartOffset")) }
         partition.maxBytes = try readInt32(frame, &at, "partitionMaxBytes")
         guard version >= 12 else { return partition }

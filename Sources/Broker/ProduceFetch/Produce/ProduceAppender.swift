@@ -108,6 +108,7 @@ final class ProduceAppender {
         }
     }
 
+    /// In Kafka the timeout covers only the wait for followers, so 0 is valid. The minimum allows for the fsync.
     private static func timeoutMs(of pending: PendingProduce) -> Int32 {
         pending.acks == -1 ? max(pending.timeoutMs, 1000) : appendTimeoutMs
     }
@@ -171,7 +172,7 @@ final class ProduceAppender {
     private func finish(_ pending: PendingProduce) {
         countTraffic(of: pending)
         guard pending.commitWait.isWaiting else { return responder.respondIfComplete(pending) }
-        writer.setTimeout(of: pending, milliseconds: pending.timeoutMs)
+        writer.setTimeout(of: pending, milliseconds: Self.timeoutMs(of: pending))
     }
 
     // MARK: - Transactions
