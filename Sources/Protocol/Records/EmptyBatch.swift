@@ -1,3 +1,5 @@
+import Vocabulary
+
 extension BatchHeader {
     /// Earlier releases wrote such batches during compaction. librdkafka aborts or stalls on them.
     package var isEmptyWithCodec: Bool { recordCount == 0 && codec != .none }
@@ -42,6 +44,17 @@ package func repairingEmptyBatches(in batches: UnsafeRawBufferPointer) -> [UInt8
     return copied == 0 ? nil : repaired + batches[copied...]
 }
 
+/// A batch that covers these offsets, with a commit marker of no producer at the first. It is never stored.
+package func placeholderBatch(_ offsets: Range<Int64>) -> [UInt8] {
+    let marker = TransactionMarker(isCommit: true, coordinatorEpoch: 0)
+    var bytes = marker.batch(producerID: -1, producerEpoch: -1, now: 0)
+    guard var header = try? BatchHeader(bytes.span.bytes) else { invariantFailed("a new batch has a header") }
+    (header.baseOffset, header.partitionLeaderEpoch) = (offsets.lowerBound, -1)
+    header.lastOffsetDelta = Int32(min(1 << 30, offsets.count - 1))
+    bytes.withUnsafeMutableBytes { header.seal($0) }
+    return bytes
+}
+
 /// Batches without records that cover these offsets.
 package func gapBatches(_ offsets: Range<Int64>, leaderEpoch: Int32) -> [UInt8] {
     stride(from: offsets.lowerBound, to: offsets.upperBound, by: 1 << 30).flatMap { base in
@@ -50,5 +63,30 @@ package func gapBatches(_ offsets: Range<Int64>, leaderEpoch: Int32) -> [UInt8] 
                 attributes: 0, recordCount: Int32(min(1 << 30, offsets.upperBound - base)), baseOffset: base,
                 leaderEpoch: leaderEpoch,
                 baseTimestamp: -1, maxTimestamp: -1, producerID: -1, producerEpoch: -1, baseSequence: -1))
+    }
+}
+
+extension BatchHeader {
+    /// Whether the batch spans `offset`, and compaction has removed some of its records.
+    package func mayLackRecords(from offset: Int64) -> Bool {
+        baseOffset < offset && recordCount <= lastOffsetDelta
+    }
+
+    /// Whether the batch has no record from `offset` on. False if it is corrupt, or too large to check.
+    package func lacksRecords(from offset: Int64, in batch: RawSpan) -> Bool {
+        if recordCount == 0 { return true }
+        guard mayLackRecords(from: offset), batchChecksumHolds(batch, header: self) else { return false }
+        var last = Int64.min
+        do throws(RecordError) {
+            try withPayload(of: batch, header: self, limit: 16 << 20, scratch: nil) {
+                payload throws(RecordError) in
+                try forEachRecord(in: payload, count: recordCount) { record throws(RecordError) in
+                    last = max(last, self.offset(of: record))
+                }
+            }
+        } catch {
+            return false
+        }
+        return last < offset
     }
 }

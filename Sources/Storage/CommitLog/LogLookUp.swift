@@ -28,6 +28,9 @@ package struct LogLookUp: Sendable {
     /// Only a response's first batch may exceed the limit.
     package mutating func enforceLimit() { wanted.minOneBatch = false }
 
+    /// The slice ends before two empty batches in a row. A first batch with only earlier records counts as empty.
+    package mutating func avoidAdjacentEmptyBatches() { wanted.avoidsAdjacentEmpty = true }
+
     /// What is worth remembering, since the next reader may ask for it.
     struct Findings: Sendable {
         var from: (offset: Offset, position: Int64)?
@@ -149,6 +152,7 @@ package struct LogLookUp: Sendable {
             case .damaged(let position, let detail): return .damaged(position: position, detail: detail)
             }
         }
+        if wanted.avoidsAdjacentEmpty { place.isPassed = try search.lacksRecords(place, from: wanted.from) }
         if wanted.skipsEmpty { place = try search.skipEmptyBatches(from: place, limit: limit ?? segment.size) }
         let available = (limit ?? segment.size) - place.position
         guard available > 0 else { return .slice(nil) }
@@ -172,7 +176,8 @@ package struct LogLookUp: Sendable {
         if let end = reader.repairLimit(after: place.position, in: segment.log) { count = min(count, Int(end - place.position)) }
         var verifiedEnd: Offset?
         if wanted.verifies {
-            (count, verifiedEnd) = try segment.validBytes(from: place, count: count, after: verified, disk, mayWait: mayWait)
+            (count, verifiedEnd) = try segment.validBytes(
+                from: place, count: count, after: verified, avoidsAdjacentEmpty: wanted.avoidsAdjacentEmpty, disk, mayWait: mayWait)
             if count == 0 { return .damaged(position: place.position, detail: "batch checksum or offset mismatch") }
         } else if count > place.size {
             count = try search.withoutDoubtfulEnd(from: place, count: count)
@@ -188,6 +193,7 @@ package struct LogLookUp: Sendable {
             firstOffset: Offset(place.baseOffset), hasSuccessor: wanted.bound > segment.endOffset,
             isCut: Int64(count) < available, nextOffset: nextOffset)
         slice.verifiedEnd = verifiedEnd
+        slice.lacksRecords = place.isEmpty && count == place.size
         let isExhausted = wanted.skipsEmpty && place.isEmpty && place.position + Int64(place.size) == segment.size
         return isExhausted ? .next(empty: slice) : .slice(slice)
     }

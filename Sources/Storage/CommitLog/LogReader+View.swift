@@ -15,6 +15,8 @@ struct ReadRange: Sendable {
     var skipsEmpty = false
     /// Batches before the recently written ones are returned only if their checksums hold.
     var verifies = false
+    /// End before two empty batches in a row. Only verification sees them.
+    var avoidsAdjacentEmpty = false
 }
 
 extension LogReader {
@@ -68,9 +70,18 @@ extension LogReader.View {
         return (from, bound)
     }
 
-    /// Whether the offset is in one of the active segment's last batches, and this process has written that.
+    /// Whether the offset is in one of the active segment's last batches, which this process has written, and no empty
+    /// batch follows. A copy of a compacted log can have those even here.
     func isInTail(_ offset: Offset) -> Bool {
-        closed == nil && offset >= segments[segments.count - 1].baseOffset && places.recentIndex(endingAtOrAfter: offset) != nil
+        guard closed == nil, offset >= segments[segments.count - 1].baseOffset, let first = places.recentIndex(endingAtOrAfter: offset)
+        else { return false }
+        var end = segments[segments.count - 1].size
+        for index in (first..<places.recent.count).reversed() {
+            let position = places.recent[index].position
+            if end - position == Int64(BatchHeader.byteCount) { return false }
+            end = position
+        }
+        return true
     }
 
     /// The answer when the recent batches have it.

@@ -18,6 +18,8 @@ package struct LogSlice: Equatable, Sendable {
     package internal(set) var aborted: [AbortedTransaction] = []
     /// The offset after its last batch, if all its batches were verified.
     package internal(set) var verifiedEnd: Offset?
+    /// It is one batch, without a record for the reader.
+    package internal(set) var lacksRecords = false
 
     package init(
         file: SegmentFile, position: Int64, byteCount: Int, firstOffset: Offset, hasSuccessor: Bool = false,

@@ -7,8 +7,10 @@ struct BatchPlace: Sendable {
     let position: Int64
     let baseOffset: Int64
     let size: Int
+    /// All its records are before the reader's offset.
+    var isPassed = false
 
-    var isEmpty: Bool { size == BatchHeader.byteCount }
+    var isEmpty: Bool { isPassed || size == BatchHeader.byteCount }
 }
 
 /// Finds batches in one segment's file, by its index, and without it where it is damaged.
@@ -49,6 +51,16 @@ struct SegmentSearch: ~Copyable {
         if case .damaged = found { return found }
         if !start.isTrue { segment.index.reportDamage() }
         return found
+    }
+
+    /// Whether compaction has removed all of the batch's records from `offset` on. Decodes it only off the event loops.
+    mutating func lacksRecords(_ place: BatchPlace, from offset: Offset) throws(DiskError) -> Bool {
+        guard place.baseOffset < offset.value, !place.isEmpty, case .batch(let header) = try scanner.header(at: place.position),
+            header.mayLackRecords(from: offset.value)
+        else { return false }
+        guard mayWait else { throw DiskError(.wouldWait, "read", segment.path) }
+        let batch = try segment.file.readBytes(at: place.position, count: place.size, disk)
+        return header.lacksRecords(from: offset.value, in: batch.span.bytes)
     }
 
     /// The first batch with records from `start` on, or else the last empty one before `limit` or before corruption.

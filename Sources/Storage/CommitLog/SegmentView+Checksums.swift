@@ -11,7 +11,8 @@ extension SegmentView {
     /// librdkafka verifies no checksums by default.
     /// - Parameter earlier: if it begins at the same place, its batches are not read again.
     func validBytes(
-        from place: BatchPlace, count: Int, after earlier: LogSlice?, _ disk: any Disk, mayWait: Bool
+        from place: BatchPlace, count: Int, after earlier: LogSlice?, avoidsAdjacentEmpty: Bool,
+        _ disk: any Disk, mayWait: Bool
     )
         throws(DiskError) -> (count: Int, end: Offset?)
     {
@@ -31,8 +32,15 @@ extension SegmentView {
         var position = place.position + Int64(verified)
         // No checksum covers the base offset. A batch after a gap counts only if the next batch fits after it.
         var gap: (position: Int64, offset: Int64)?
+        var beforeEmpty: (count: Int, end: Offset?)?
         while case .batch(let header) = try scanner.checkedHeader(at: position) {
             guard header.baseOffset >= nextOffset, header.nextOffset <= endOffset.value else { break }
+            if avoidsAdjacentEmpty, header.recordCount == 0, position > place.position {
+                if let beforeEmpty { return beforeEmpty }
+                beforeEmpty = (Int(position - place.position), Offset(nextOffset))
+            } else {
+                beforeEmpty = nil
+            }
             gap = header.baseOffset > nextOffset ? (position, nextOffset) : nil
             (position, nextOffset) = (position + Int64(header.sizeInBytes), header.nextOffset)
         }

@@ -45,9 +45,10 @@ def client(driver, library, cluster):
     return GoClient(driver, library, cluster.servers[0].bootstrap)
 
 
-def write(cluster, *batches, idempotent=False, topic="t", partition=0):
+def write(cluster, *batches, idempotent=False, topic="t", partition=0, codec="none"):
     """Each batch is a dictionary of keys and values. Each call is a new producer."""
-    producer = Producer(cluster.client_config({"enable.idempotence": idempotent, "linger.ms": 1000}))
+    config = {"enable.idempotence": idempotent, "linger.ms": 1000, "compression.type": codec}
+    producer = Producer(cluster.client_config(config))
     producer.list_topics(topic, timeout=10)
     written = []
 
@@ -142,6 +143,17 @@ def shortened_last_batch(cluster):
     return records[:2]
 
 
+def shortened_compressed_batches(cluster):
+    """One is before two empty batches, and one ends the log. Each has lost its last hundred records."""
+    tombstones = {f"key-{number}": None for number in range(100)}
+    records = write(cluster, {"a": "x" * 500} | tombstones, codec="gzip")[:1]
+    for _ in range(2):
+        write(cluster, {"b": "old"}, idempotent=True)
+    records += write(cluster, {"b": "x" * 500} | tombstones, codec="gzip")[:1]
+    assert compact(cluster, 2, DEADLINE) == [1, 0, 0, 1]
+    return records
+
+
 def emptied(cluster):
     write(cluster, {"a": "1"}, {"b": "1"}, {"a": None}, {"b": None})
     compact(cluster, 0, DEADLINE)
@@ -182,6 +194,7 @@ LOGS = [
     empty_tail,
     long_empty_tail,
     shortened_last_batch,
+    shortened_compressed_batches,
     emptied,
     empty_batches_of_restarts,
     empty_batches_of_producers,

@@ -32,6 +32,22 @@ import Vocabulary
         }
     }
 
+    @Test(arguments: [("reer", 1), ("rereer", 3), ("eerree", 4), ("rere", 4), ("ee", 2)], [false, true])
+    func aSliceCanEndBeforeAdjacentEmptyBatches(log: (layout: String, end: Int), restarts: Bool) throws {
+        let replica = try makeReplica(log.layout)
+        if restarts { try replica.restart(at: 0, clean: true) }
+        let located = try replica.log.reader.locate(
+            from: 0, maxBytes: 4096, bound: replica.log.endOffset, minOneBatch: true, skipsUnreadable: true,
+            verifies: true)
+        guard case .lookUp(var lookUp) = located else {
+            Issue.record("only a lookup sees empty batches")
+            return
+        }
+        #expect(try lookUp.run(mayWait: true)?.verifiedEnd == replica.log.endOffset)
+        lookUp.avoidAdjacentEmptyBatches()
+        #expect(try lookUp.run(mayWait: true)?.verifiedEnd == Offset(Int64(log.end)))
+    }
+
     @Test(arguments: ["re|r", "ee|e|er", "eereer", "ree|", "e|ee"], [false, true])
     func onlyConsumersSkipLeadingEmptyBatches(layout: String, restarts: Bool) throws {
         let replica = try makeReplica(layout)

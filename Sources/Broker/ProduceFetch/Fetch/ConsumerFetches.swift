@@ -67,6 +67,9 @@ struct ConsumerFetches {
             if isUrgent || slice?.hasSuccessor == true { found.isDue = true }
             if isUrgent || slice != nil || wait.isIncremental && set[slot].isNews(read) {
                 found.parts.append(FetchFound.Part(slot: slot, read: read))
+                if EmptyBatches.areHidden(from: wait) {
+                    EmptyBatches.hide(inLocal: &found.parts[found.parts.count - 1], of: wait)
+                }
             } else if !hasMore {
                 continue
             }

@@ -75,6 +75,7 @@ final class PartitionReader {
         guard var lookUp = read.lookUp else { return consume read }
         if !wait.verified.isEmpty { lookUp.verified = wait.verified[slot] }
         lookUp.findsNextOffset = cursor.isStreaming
+        if EmptyBatches.areHidden(from: wait) { lookUp.avoidAdjacentEmptyBatches() }
         var outcome = runInline(lookUp, for: wait)
         // The pages that were read for it may have been evicted again.
         if outcome.wouldWait, let known = wait.lookedUp[slot], known.wanted.partition === partition,
@@ -142,7 +143,9 @@ final class PartitionReader {
         else { return nil }
         return image.partition(partition.topicID, partition.id.partition)?.isr.first { id in
             id != loop.nodeID && image.demotions[id] == nil
-                && image.brokers[id].map { $0.rack?.exact == rack && !$0.isFenced } == true
+                && image.brokers[id].map {
+                    $0.rack?.exact == rack && !$0.isFenced && $0.endpoint(wait.context.origin.listener) != nil
+                } == true
         }
     }
 

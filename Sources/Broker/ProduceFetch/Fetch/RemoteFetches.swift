@@ -53,6 +53,7 @@ struct RemoteFetches {
                     gapBatches(entry.fetchOffset.value..<remote.bound.value, leaderEpoch: -1)[...]
                 ]
             }
+            if EmptyBatches.areHidden(from: wait) { EmptyBatches.hide(inRemote: &part, of: wait) }
             if part.byteCount == 0 { return false }
             (found.byteCount, found.isDue) = (found.byteCount + part.byteCount, true)
         } catch {
