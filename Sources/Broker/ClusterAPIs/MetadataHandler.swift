@@ -17,8 +17,10 @@ final class MetadataHandler: AnyBrokerHandler {
 
     private let loop: LoopEnvironment
     private let failovers: FailoverWaits
+    private let formerLeaders: FormerLeaders
 
-    init(loop: LoopEnvironment) {
+    init(loop: LoopEnvironment, connections: ClientConnections) {
+        formerLeaders = FormerLeaders(loop: loop, connections: connections)
         self.loop = loop
         failovers = FailoverWaits(loop: loop)
     }
@@ -176,6 +178,8 @@ final class MetadataHandler: AnyBrokerHandler {
             default: return Self.failure(of: name, id, .unknownTopicOrPartition)
             }
         }
+        response.controllerId = formerLeaders.controller(in: view).value
+        formerLeaders.add(to: &response, in: view, for: context)
         return response
     }
 
