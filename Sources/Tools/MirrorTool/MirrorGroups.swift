@@ -96,7 +96,9 @@ final class MirrorGroups {
         let cluster = side == .source ? source : target
         if side == .source { try requireCoordinators(source) }
         return try list(cluster).keys.sorted().chunks(of: MirrorCluster.itemsPerRequest).reduce(into: [:]) {
-            $0.merge(try offsets(of: $1, cluster, isStable: false)) { $1 }
+            $0.merge(
+                try offsets(of: $1, cluster, isStable: false).mapValues { $0.filter { $0.value.offset >= 0 } }
+            ) { $1 }
         }
     }
 
@@ -167,7 +169,7 @@ final class MirrorGroups {
         var found: [ExactText: Offsets] = [:]
         try cluster.retrying {
             let open = groups.filter { found[$0] == nil }.map(\.text)
-            let results = try cluster.groups.offsets(of: open, isStable: isStable)
+            let results = try cluster.groups.offsets(of: open, isStable: isStable, includesCleared: true)
             for group in open {
                 switch results[group] ?? .failure(.malformed("no offsets of group \(group)")) {
                 case .success(let offsets): found[group] = offsets

@@ -35,12 +35,16 @@ extension OffsetFetchRequest {
 
 extension OffsetFetchResponse {
     /// With each group's first error. Before version 8, the response does not name its group.
-    func results(soleGroup: String) -> [(id: String, offsets: GroupOperations.Offsets, code: Int16)] {
+    func results(soleGroup: String, includesCleared: Bool) -> [(
+        id: String, offsets: GroupOperations.Offsets, code: Int16
+    )] {
         var (offsets, code) = (GroupOperations.Offsets(), errorCode)
         func add(_ topic: String, _ index: Int32, _ offset: Int64, _ metadata: String?, _ error: Int16) {
             if code == 0 { code = error }
             let place = TopicPartition(topic: topic, partition: index)
-            if offset >= 0 { offsets[place] = CommittedOffset(offset: offset, metadata: metadata ?? "") }
+            if offset >= 0 || includesCleared {
+                offsets[place] = CommittedOffset(offset: max(-1, offset), metadata: metadata ?? "")
+            }
         }
         for topic in topics {
             for part in topic.partitions {

@@ -108,7 +108,11 @@ package struct GroupOperations {
 
     /// - Parameter places: nil for all.
     /// - Parameter isStable: waits until no open transaction commits these offsets (KIP-447).
-    package func offsets(of ids: [String], in places: [TopicPartition]? = nil, isStable: Bool = false) throws
+    /// - Parameter includesCleared: returns -1 where a group has committed a negative offset, which clears its position.
+    package func offsets(
+        of ids: [String], in places: [TopicPartition]? = nil, isStable: Bool = false,
+        includesCleared: Bool = false
+    ) throws
         -> Results<Offsets>
     {
         let batches = batches(of: ids)
@@ -117,7 +121,9 @@ package struct GroupOperations {
         }
         var found: Results<Offsets> = [:]
         for (batch, response) in zip(batches, try connection.call(each: calls, withinMs: withinMs)) {
-            for (id, offsets, code) in response.results(soleGroup: batch.ids[0]) {
+            for (id, offsets, code) in response.results(
+                soleGroup: batch.ids[0], includesCleared: includesCleared)
+            {
                 found[id] = Self.result(offsets, code)
             }
         }
