@@ -21,7 +21,7 @@ extension Controller {
         }
         for (name, value) in configs {
             try ConfigDefinition.checkSize(of: value)
-            values[name] = value
+            values[name] = value.map { catalogues.topic[name]?.normalized($0) ?? $0 }
         }
         try check(topicValues: values)
         return values.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }

@@ -17,7 +17,7 @@ extension Controller {
                 guard let value else {
                     throw MetadataError(.invalidRequest, "Null value not supported for : \(name)")
                 }
-                values[name] = value
+                values[name] = catalogues[change.resource.kind]?[name]?.normalized(value) ?? value
             }
             return values
         }
@@ -129,7 +129,7 @@ extension Controller {
         guard let value else {
             throw MetadataError(.invalidRequest, "Null value not supported for : \(name)")
         }
-        if operation == .set { return value }
+        if operation == .set { return definition.normalized(value) }
         guard definition.type == .list else {
             let verb = operation == .append ? "APPEND" : "SUBTRACT"
             throw MetadataError(

@@ -191,9 +191,10 @@ final class MirrorTopics {
             if name == TopicProperties.deletionProtection.name, !config.value.lowercased().contains("true") {
                 continue
             }
+            let value = ConfigCatalogue.topic[name]?.normalized(config.value) ?? config.value
             do {
-                try ConfigCatalogue.topic.validate(name, config.value)
-                wanted[name] = config.value
+                try ConfigCatalogue.topic.validate(name, value)
+                wanted[name] = value
             } catch {
                 report.notCopied("the topic config \(name)=\(config.value) is not copied: \(error.message)")
             }

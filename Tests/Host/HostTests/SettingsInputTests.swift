@@ -40,6 +40,11 @@ struct SettingsInputTests {
             ])
     }
 
+    @Test func `Kafka's other spellings are accepted, but not a repeated directory`() throws {
+        #expect(try load("node.id=5\nlog.retention.hours=-2\nlog.cleanup.policy=compact,compact").nodeID == 5)
+        #expect(problem("log.dirs=a,a").contains("log.dirs"))
+    }
+
     @Test(arguments: [
         "node.id=5\u{A0}", "broker.id=\u{A0}5", "broker.id=-1",
     ])

@@ -23,9 +23,22 @@ extension Properties {
             }
             result.warn(property.place, "the quotation marks are part of the value of '\(property.name)'")
         }
+        // A valid value stays as it is, because even the spaces in a path count.
+        for property in result.properties {
+            guard let definition = ConfigCatalogue.broker[property.name],
+                !Self.distinctLists.contains(property.name), (try? definition.validate(property.value)) == nil
+            else { continue }
+            result.set(property.name, definition.normalized(property.value), place: property.place)
+        }
         result.isResolved = true
         return result
     }
+
+    /// A repeated item of these is probably a typing error that would leave a disk or a node unused.
+    private static let distinctLists: Set<String> = [
+        "log.dirs", "log.dir", "log.journal.dirs", "listeners", "advertised.listeners",
+        "controller.quorum.voters",
+    ]
 
     private static func isBrokerProperty(_ name: String) -> Bool { ConfigCatalogue.broker[name] != nil }
 
