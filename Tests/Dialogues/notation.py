@@ -79,7 +79,7 @@ class Names:
         return re.sub(r"\$([a-z]\w*)", rf"\1-{self.suffix}", word)
 
     def shown_text(self, text: str) -> str:
-        text = re.sub(rf"(\w+)-{self.suffix}", r"$\1", text)
+        text = re.sub(rf"\b(\w+)-{self.suffix}", r"$\1", text)
         for value, name in self.names.items():
             if isinstance(value, str) and len(value) > 20:
                 text = text.replace(value, name)
