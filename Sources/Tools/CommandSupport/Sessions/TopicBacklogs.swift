@@ -141,8 +141,8 @@ package struct TopicBacklogs {
                 part.startOffset.map { Position(place: part.place, offset: $0, unfinished: part.lag) }
             }
         }
-        add(try operations.committed(others.map(\.id)), isQueue: false) {
-            $0.map { Position(place: $0, offset: $1) }
+        add(try operations.offsets(of: others.map(\.id), includesCleared: true), isQueue: false) {
+            $0.map { Position(place: $0, offset: $1.offset) }
         }
     }
 }
