@@ -1,7 +1,5 @@
 import BrokerRuntime
-import HashTreeCollections
 import Messages
-import Metadata
 import Requests
 import Vocabulary
 
@@ -22,15 +20,6 @@ struct FormerLeaders {
             response.brokers.append(
                 .init(nodeId: node.id.value, host: node.host, port: node.port, rack: node.rack))
         }
-    }
-
-    /// Any broker forwards admin requests. librdkafka would wait for a dead controller until its call times out.
-    func controller(in view: ClusterView) -> BrokerID {
-        let id = view.controllerID
-        let isLeaving =
-            view.image.brokers[id]?.isActive != true
-            || loop.broker.quorum.lostPeers.recent(at: loop.now).contains(id)
-        return isLeaving ? loop.nodeID : id
     }
 
     /// Its bindings send their own names (KIP-511).

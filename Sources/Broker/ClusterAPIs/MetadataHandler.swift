@@ -178,7 +178,6 @@ final class MetadataHandler: AnyBrokerHandler {
             default: return Self.failure(of: name, id, .unknownTopicOrPartition)
             }
         }
-        response.controllerId = formerLeaders.controller(in: view).value
         formerLeaders.add(to: &response, in: view, for: context)
         return response
     }

@@ -73,14 +73,3 @@ def test_only_librdkafka_is_told_of_a_dead_leader_together_with_its_successor(ne
     assert dead.number in eventually(lambda: brokers_with_successor("librdkafka"), 30, 0.005)
     assert dead.number not in brokers_with_successor("apache-kafka-java")
     eventually(lambda: dead.number not in brokers_with_successor("librdkafka"), what="the dead broker's removal")
-
-
-def test_a_broker_names_itself_as_the_controller_as_soon_as_that_has_died(new_cluster):
-    cluster = new_cluster(3).start()
-    dead = cluster.leader()
-    asked, other = (server for server in cluster.servers if server is not dead)
-    client = Client(asked.address)
-    assert client.call("Metadata", 12, topics=[])["controllerId"] == dead.number
-    other.kill()  # No successor can be elected.
-    dead.kill()
-    eventually(lambda: client.call("Metadata", 12, topics=[])["controllerId"] == asked.number, 0.9, 0.005)
