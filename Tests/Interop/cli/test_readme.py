@@ -140,9 +140,6 @@ def checkout(tmp_path_factory):
     (directory / "Tests").symlink_to(ROOT / "Tests")
     (directory / ".build-release/release").mkdir(parents=True)
     (directory / ".build-release/release/needletail").symlink_to(Path(binary()).resolve())
-    with guide_section("Set up", directory) as section:
-        section.run("export PATH")
-        section.run("pip install")
     yield directory
     shutil.rmtree(directory, ignore_errors=True)
 
@@ -263,6 +260,10 @@ def master_election(section):
 @pytest.fixture(scope="module")
 def outcomes(checkout, dev_broker, dev_cluster):
     """Overlaps the examples, which mostly wait. Those on the cluster take turns, because one kills a broker."""
+    with guide_section("Set up", checkout) as section:
+        section.run("export PATH")
+        section.run("pip install")
+
     def run(heading, check, on_cluster):
         with guide_section(heading, checkout, dev_cluster if on_cluster else dev_broker) as section:
             check(section)
