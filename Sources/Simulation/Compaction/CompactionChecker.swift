@@ -74,7 +74,8 @@ final class CompactionChecker {
                 world.fail("consumers reach the log end", "\(describe(id)): \(scan.layout)")
             }
             if log.spec.delaysCompaction { continue }
-            pending = pending ?? scan.firstRemovable.map { "\(describe(id)) has \($0): \(scan.layout)" }
+            let removable = scan.firstRemovable(keepsLastBatch: !log.spec.hasCompactionDeadline)
+            pending = pending ?? removable.map { "\(describe(id)) has \($0): \(scan.layout)" }
         }
         return pending
     }

@@ -65,11 +65,12 @@ struct ReplicaScan {
     }
 
     /// Describes the first thing that compaction has yet to remove.
-    var firstRemovable: String? {
+    func firstRemovable(keepsLastBatch: Bool) -> String? {
+        let keptFrom = keepsLastBatch ? segments.last?.last?.header.baseOffset : nil
         var keys: Set<Int> = []
         for (offset, record) in contents.records {
             if !contents.committed.contains(offset) { return "an aborted record at \(offset)" }
-            if record.isTombstone { return "a tombstone at \(offset)" }
+            if record.isTombstone, offset < keptFrom ?? .max { return "a tombstone at \(offset)" }
             if !keys.insert(record.key).inserted { return "a second value of key \(record.key) at \(offset)" }
         }
         var hasBatches: [Int64: Bool] = [:]

@@ -34,6 +34,7 @@ package struct TopicSpec: Sendable {
     /// No record gets old enough to be compacted.
     var delaysCompaction: Bool = false
     private var dirtyRatio: Double = 0
+    var hasCompactionDeadline: Bool { dirtyRatio != 0 && !delaysCompaction }
     private var minLagMs: Int = 0
     private var indexIntervalBytes: Int = 200
     private var compressionType: String = "producer"
@@ -104,7 +105,7 @@ package struct TopicSpec: Sendable {
                 ("delete.retention.ms", "\(deleteRetentionMs)"),
                 ("min.cleanable.dirty.ratio", "\(dirtyRatio)"),
                 ("min.compaction.lag.ms", "\(delaysCompaction ? 86_400_000 : minLagMs)"),
-                ("max.compaction.lag.ms", "\(dirtyRatio == 0 || delaysCompaction ? Int64.max : 3000)"),
+                ("max.compaction.lag.ms", "\(hasCompactionDeadline ? 3000 : Int64.max)"),
             ]
         }
         if isTiered { configs.append(("remote.storage.enable", "true")) }
