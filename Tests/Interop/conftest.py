@@ -68,11 +68,10 @@ def pytest_runtest_call(item):
     """A test that hangs fails instead, with its stack."""
     def ring(*_):
         raise TimeoutError(f"still running after {TEST_SECONDS} s")
-    before = signal.signal(signal.SIGALRM, ring)
+    signal.signal(signal.SIGALRM, ring)
     signal.alarm(TEST_SECONDS)
     yield
     signal.alarm(0)
-    signal.signal(signal.SIGALRM, before)
 
 
 pytest_runtest_setup = pytest_runtest_teardown = pytest_runtest_call
