@@ -39,7 +39,6 @@ struct MetadataApplier {
         let previous = loop.image
         (loop.image, loop.imageOffset) = (image, offset)
         if loop.phase == .registering { return services.loader.noteChanges(records) }
-        for case .brokerFenced(let id, _) in records { loop.broker.quorum.lostPeers.fenced(id, at: loop.now) }
         loop.broker.topology.update { $0.image = image }
         if records.contains(where: \.changesBrokerConfig) {
             loop.reconfigure()

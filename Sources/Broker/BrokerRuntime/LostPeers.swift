@@ -8,8 +8,6 @@ package final class LostPeers: Sendable {
     package static let windowMs: Int64 = 1000
 
     private let deadlines: Mutex<[BrokerID: Instant]> = Mutex([:])
-    /// Written by the control loop.
-    private let fencings: Mutex<[BrokerID: Instant]> = Mutex([:])
 
     package init() {}
 
@@ -21,18 +19,6 @@ package final class LostPeers: Sendable {
     }
 
     package func connected(_ id: BrokerID) { deadlines.withLock { $0[id] = nil } }
-
-    package func fenced(_ id: BrokerID, at now: Instant) {
-        fencings.withLock { $0[id] = now.adding(milliseconds: Self.windowMs) }
-    }
-
-    /// Includes brokers that were fenced for another reason than a closed connection.
-    package func recentlyFenced(at now: Instant) -> [BrokerID] {
-        fencings.withLock { fencings in
-            if !fencings.isEmpty { fencings = fencings.filter { now < $0.value } }
-            return Array(fencings.keys)
-        }
-    }
 
     package func recent(at now: Instant) -> [BrokerID] {
         deadlines.withLock { $0.compactMap { now < $0.value ? $0.key : nil } }.sorted()

@@ -17,10 +17,8 @@ final class MetadataHandler: AnyBrokerHandler {
 
     private let loop: LoopEnvironment
     private let failovers: FailoverWaits
-    private let formerLeaders: FormerLeaders
 
-    init(loop: LoopEnvironment, connections: ClientConnections) {
-        formerLeaders = FormerLeaders(loop: loop, connections: connections)
+    init(loop: LoopEnvironment) {
         self.loop = loop
         failovers = FailoverWaits(loop: loop)
     }
@@ -178,7 +176,6 @@ final class MetadataHandler: AnyBrokerHandler {
             default: return Self.failure(of: name, id, .unknownTopicOrPartition)
             }
         }
-        formerLeaders.add(to: &response, in: view, for: context)
         return response
     }
 

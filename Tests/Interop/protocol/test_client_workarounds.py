@@ -6,7 +6,7 @@ import pytest
 
 from Support.broker import eventually
 from Support.clients.clients import AioKafka, Confluent, KafkaPython, Kcat
-from Support.formats.share_wire import Client, Topic, batches, call, error, one_broker, record
+from Support.formats.share_wire import Topic, batches, call, error, one_broker, record
 
 
 @pytest.fixture(scope="module")
@@ -53,23 +53,3 @@ def test_offsets_join_a_transaction_before_any_group_exists(new_cluster):
     assert "__consumer_offsets" not in cluster.topics()
     ids = {name: producer[name] for name in ("producerId", "producerEpoch")}
     assert error(call(server, "AddOffsetsToTxn", 1, transactionalId="t", groupId="g", **ids)) == "NONE"
-
-
-def test_only_librdkafka_is_told_of_a_dead_leader_together_with_its_successor(new_cluster):
-    cluster = new_cluster(3).start()
-    asked = cluster.leader()
-    dead = next(server for server in cluster.servers if server is not asked)
-    topic = Topic(cluster, [[dead.number, asked.number]])
-    clients = {name: Client(asked.address) for name in ("librdkafka", "apache-kafka-java")}
-    for name, client in clients.items():
-        client.call("ApiVersions", 3, clientSoftwareName=name, clientSoftwareVersion="1")
-
-    def brokers_with_successor(name):
-        response = clients[name].call("Metadata", 12, topics=[{"name": topic.name}])
-        has_moved = response["topics"][0]["partitions"][0]["leaderId"] == asked.number
-        return has_moved and {broker["nodeId"] for broker in response["brokers"]}
-
-    dead.kill()
-    assert dead.number in eventually(lambda: brokers_with_successor("librdkafka"), 30, 0.005)
-    assert dead.number not in brokers_with_successor("apache-kafka-java")
-    eventually(lambda: dead.number not in brokers_with_successor("librdkafka"), what="the dead broker's removal")
