@@ -32,7 +32,8 @@ extension SegmentView {
         var position = place.position + Int64(verified)
         // No checksum covers the base offset. A batch after a gap counts only if the next batch fits after it.
         var gap: (position: Int64, offset: Int64)?
-        var beforeEmpty: (count: Int, end: Offset?)?
+        // The earlier slice may end with an empty batch.
+        var beforeEmpty: (count: Int, end: Offset?)? = verified > 0 ? (verified, Offset(nextOffset)) : nil
         while case .batch(let header) = try scanner.checkedHeader(at: position) {
             guard header.baseOffset >= nextOffset, header.nextOffset <= endOffset.value else { break }
             if avoidsAdjacentEmpty, header.recordCount == 0, position > place.position {

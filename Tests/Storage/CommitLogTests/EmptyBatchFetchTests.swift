@@ -48,6 +48,22 @@ import Vocabulary
         #expect(try lookUp.run(mayWait: true)?.verifiedEnd == Offset(Int64(log.end)))
     }
 
+    @Test func aWaitingFetchDoesNotAddAnEmptyBatchToAnother() throws {
+        let replica = try makeReplica("reer")
+        func slice(upTo bound: Offset, after earlier: LogSlice?) throws -> LogSlice? {
+            let located = try replica.log.reader.locate(
+                from: 0, maxBytes: 4096, bound: bound, minOneBatch: true, skipsUnreadable: true,
+                verifies: true)
+            guard case .lookUp(var lookUp) = located else { return nil }
+            lookUp.avoidAdjacentEmptyBatches()
+            lookUp.verified = earlier
+            return try lookUp.run(mayWait: true)
+        }
+        let first = try slice(upTo: 2, after: nil)
+        #expect(first?.verifiedEnd == 2)
+        #expect(try slice(upTo: 4, after: first)?.verifiedEnd == 2)
+    }
+
     @Test(arguments: ["re|r", "ee|e|er", "eereer", "ree|", "e|ee"], [false, true])
     func onlyConsumersSkipLeadingEmptyBatches(layout: String, restarts: Bool) throws {
         let replica = try makeReplica(layout)
