@@ -7,20 +7,38 @@ package final class LostPeers: Sendable {
     /// Enough for a quorum election and the fencing. A broker that is not fenced by then may well be alive.
     package static let windowMs: Int64 = 1000
 
-    private let deadlines: Mutex<[BrokerID: Instant]> = Mutex([:])
+    private enum Peer {
+        case connected(since: Instant)
+        case lost(at: Instant, connectedSince: Instant)
+    }
+
+    private let peers: Mutex<[BrokerID: Peer]> = Mutex([:])
 
     package init() {}
 
     package func disconnected(_ id: BrokerID, at now: Instant) {
-        deadlines.withLock { deadlines in
-            deadlines = deadlines.filter { now < $0.value }
-            deadlines[id] = now.adding(milliseconds: Self.windowMs)
+        peers.withLock { peers in
+            let since = if case .connected(let since) = peers[id] { since } else { now }
+            peers[id] = .lost(at: now, connectedSince: since)
         }
     }
 
-    package func connected(_ id: BrokerID) { deadlines.withLock { $0[id] = nil } }
+    package func connected(_ id: BrokerID, at now: Instant) {
+        peers.withLock { peers in
+            if case .connected = peers[id] { return }
+            peers[id] = .connected(since: now)
+        }
+    }
 
-    package func recent(at now: Instant) -> [BrokerID] {
-        deadlines.withLock { $0.compactMap { now < $0.value ? $0.key : nil } }.sorted()
+    /// - Parameter connectedForMs: leaves out the brokers that had been connected for a shorter time.
+    package func recent(at now: Instant, connectedForMs: Int64 = 0) -> [BrokerID] {
+        peers.withLock { peers in
+            peers.compactMap { id, peer in
+                guard case .lost(let time, let since) = peer, now < time.adding(milliseconds: Self.windowMs),
+                    since.adding(milliseconds: connectedForMs) <= time
+                else { return nil }
+                return id
+            }
+        }.sorted()
     }
 }

@@ -10,7 +10,7 @@ package struct ClusterFeature: Feature {
             },
             .data { SaslHandshakeHandler(connections: $0.connections) },
             .data { SaslAuthenticateHandler(connections: $0.connections) },
-            .data { MetadataHandler(loop: $0.loop) },
+            .data { MetadataHandler(loop: $0.loop, connections: $0.connections) },
             .data { FindCoordinatorHandler(loop: $0.loop) },
             .data { DescribeClusterHandler(loop: $0.loop, features: $0.features) },
             .data { DescribeConfigsHandler(loop: $0.loop) },

@@ -17,8 +17,10 @@ final class MetadataHandler: AnyBrokerHandler {
 
     private let loop: LoopEnvironment
     private let failovers: FailoverWaits
+    private let formerLeaders: FormerLeaders
 
-    init(loop: LoopEnvironment) {
+    init(loop: LoopEnvironment, connections: ClientConnections) {
+        formerLeaders = FormerLeaders(loop: loop, connections: connections)
         self.loop = loop
         failovers = FailoverWaits(loop: loop)
     }
@@ -176,6 +178,7 @@ final class MetadataHandler: AnyBrokerHandler {
             default: return Self.failure(of: name, id, .unknownTopicOrPartition)
             }
         }
+        formerLeaders.add(to: &response, in: view, for: context)
         return response
     }
 

@@ -222,7 +222,7 @@ package final class QuorumMember {
         if case .conflict(let conflict) = greeting { return stopIfOutvoted(conflict, by: hello) }
         if let details = hello.details { replica.checkStorage(peerEpochs: details.storageEpochs, isPeerEmpty: details.isLogEmpty) }
         guard case .connected(let key) = greeting else { return }
-        shared.lostPeers.connected(key.id)
+        shared.lostPeers.connected(key.id, at: turn.now.instant)
         if replica.leader == nil {
             links.told(hello.voters)
             links.aim(at: replica.voters, leader: nil)

@@ -40,11 +40,9 @@ def paced_java(run: Run, target: Target, properties: Sequence[str]) -> Iterator[
         yield waits
 
 
-@experiment(5, {"kills": 1, "down_seconds": 0.1})
-def failover(run: Run, kills: int = 30, down_seconds: float = 1, producer_property: Sequence[str] = ()) -> None:
-    """The longest wait of a write to 6 partitions, for each SIGKILL and restart of a broker.
-    The three brokers are killed in turn, each 3 s after the previous one has returned.
-    """
+def measure_failovers(run: Run, kills: int, down_seconds: float, calm_seconds: float,
+                      producer_property: Sequence[str]) -> None:
+    """Before each kill, the cluster runs undisturbed for 3 s and `calm_seconds`."""
     clients = ["librdkafka", "Java"] if run.options.kafka else ["librdkafka"]
     # The two clients have different properties.
     for client, side in ((c, s) for c in clients[-1 if producer_property else 0:] for s in run.sides()):
@@ -55,6 +53,7 @@ def failover(run: Run, kills: int = 30, down_seconds: float = 1, producer_proper
                 time.sleep(run.pick(6, 0))
                 spans = []
                 for server in (target.cluster.servers[kill % 3] for kill in range(kills)):
+                    time.sleep(run.pick(calm_seconds, 0))
                     began = time.monotonic()
                     server.kill()
                     time.sleep(down_seconds)
@@ -64,6 +63,22 @@ def failover(run: Run, kills: int = 30, down_seconds: float = 1, producer_proper
         stalls = [max(wait for due, wait in waits if began < due + wait and due < end) for began, end in spans]
         figures = {"median ms": latencies(stalls)["p50 ms"], "maximum ms": 1000 * max(stalls)}
         run.table.add(client, figures | {"kills with 500 ms or more": sum(s >= 0.5 for s in stalls)}, side.name)
+
+
+@experiment(5, {"kills": 1, "down_seconds": 0.1})
+def failover(run: Run, kills: int = 30, down_seconds: float = 1, producer_property: Sequence[str] = ()) -> None:
+    """The longest wait of a write to 6 partitions, for each SIGKILL and restart of a broker.
+    The three brokers are killed in turn, each 3 s after the previous one has returned.
+    """
+    measure_failovers(run, kills, down_seconds, 0, producer_property)
+
+
+@experiment(10, {"kills": 1, "down_seconds": 0.1})
+def single_failover(run: Run, kills: int = 12, down_seconds: float = 1, producer_property: Sequence[str] = ()) -> None:
+    """The longest wait of a write to 6 partitions, for each SIGKILL and restart of a broker.
+    The three brokers are killed in turn, each 21 s after the previous one has returned.
+    """
+    measure_failovers(run, kills, down_seconds, 18, producer_property)
 
 
 @experiment(2, {"gigabytes": 0.001})
