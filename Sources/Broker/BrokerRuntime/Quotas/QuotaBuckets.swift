@@ -84,8 +84,11 @@ package final class QuotaBuckets: Sendable {
     private static func match(_ key: QuotaKey, user: ExactText, clientID: ExactText, in quotas: ClientQuotas)
         -> (QuotaEntity, Double)?
     {
+        // Otherwise all clients without an id, such as kafka-go's, would share one default allowance.
+        let clientIDs: [QuotaEntity.Name] =
+            clientID.text.isEmpty ? [.any] : [.named(clientID), .default, .any]
         for user in [QuotaEntity.Name.named(user), .default, .any] {
-            for clientID in [QuotaEntity.Name.named(clientID), .default, .any] {
+            for clientID in clientIDs {
                 let entity = QuotaEntity(user: user, clientID: clientID)
                 if let value = quotas[entity]?[key] { return (entity, value) }
             }

@@ -143,6 +143,21 @@ struct QuotaTests {
         }
     }
 
+    @Test func `a client without an id has only its user's quota`() {
+        let buckets = QuotaBuckets(QuotaSettings())
+        var quotas = ClientQuotas()
+        func rate() -> Double? {
+            buckets.bucket(
+                .producerByteRate, principal: Principal("User:a"), clientID: "", in: quotas, now: Self.start)?
+                .rate
+        }
+        quotas.set(.producerByteRate, to: 1, for: QuotaEntity(clientID: .default))
+        quotas.set(.producerByteRate, to: 2, for: QuotaEntity(user: .default, clientID: .default))
+        #expect(rate() == nil)
+        quotas.set(.producerByteRate, to: 3, for: QuotaEntity(user: .default))
+        #expect(rate() == 3)
+    }
+
     @Test func `a default user quota is shared by a user's client ids, but not by users`() {
         let buckets = QuotaBuckets(QuotaSettings())
         var quotas = ClientQuotas()
