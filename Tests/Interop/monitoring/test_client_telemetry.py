@@ -117,6 +117,13 @@ def test_subscriptions_are_validated_listed_and_combined(cluster):
     assert (changed["requestedMetrics"], changed["pushIntervalMs"]) == (["more.", "test."], 30_000)
 
 
+def test_the_last_pattern_of_an_attribute_counts(cluster):
+    patterns = ("--match", "client_id=first,client_id=second")
+    cluster.tool("client", "subscription", "set", "repeated", "--metrics", "repeated.", *patterns)
+    eventually(lambda: Pusher(cluster, "second").subscription["requestedMetrics"] == ["repeated."])
+    assert Pusher(cluster, "first").subscription["requestedMetrics"] == []
+
+
 def test_librdkafka_is_asked_for_all_metrics_at_least_every_five_minutes(cluster):
     client = Client(cluster.servers[0].address, "manual")
     client.call("ApiVersions", 3, clientSoftwareName="librdkafka", clientSoftwareVersion="2.5.0")

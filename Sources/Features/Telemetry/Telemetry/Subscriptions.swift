@@ -104,7 +104,10 @@ package struct Subscriptions {
         var selectors: [Selector] = []
         for entry in ConfigDefinition.list(match) {
             let parts = entry.exact.split(separator: "=").map(ConfigDefinition.trimmed)
-            if parts.count == 2 { selectors.append((parts[0], try NamePattern(parts[1]))) }
+            guard parts.count == 2 else { continue }
+            // As in Kafka, an attribute's last pattern counts.
+            selectors.removeAll { $0.attribute == parts[0] }
+            selectors.append((parts[0], try NamePattern(parts[1])))
         }
         return selectors
     }
