@@ -88,12 +88,23 @@ def test_a_new_session_replaces_the_old_one_and_survives_its_connection(new_clus
     group, topic = Group(cluster), Topic(cluster)
     topic.fill(2)
     old, new = Session(group, topic, "same"), Session(group, topic, "same")
-    old.take(1)
-    tasks = new.take(1)
+    tasks = old.take(1) + new.take(1)
     old.disconnect()
-    new.settle(tasks + new.take(1))
+    assert new.poll(wait_ms=300) == []
+    new.settle(tasks)
     new.disconnect()
     eventually(lambda: metric(cluster.servers[0], "broker_share_sessions") == 0, what="the end of the session")
+
+
+@pytest.mark.parametrize("ending", ["close", "disconnect"])
+def test_the_end_of_a_new_session_releases_the_records_of_the_replaced_one(cluster, ending):
+    group, topic = Group(cluster), Topic(cluster)
+    topic.fill(2)
+    old, new = Session(group, topic, "same"), Session(group, topic, "same")
+    old.take(1)
+    new.take(1)
+    getattr(new, ending)()
+    assert sorted(deliveries(Session(group, topic).take(2))) == [(0, 2), (1, 2)]
 
 
 def test_another_principal_can_neither_use_nor_replace_a_session(new_cluster):

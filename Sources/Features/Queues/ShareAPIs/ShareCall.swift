@@ -15,7 +15,7 @@ struct ShareCall: Sendable {
 
     let group: String
     let member: MemberHash
-    /// The connections that opened the session, and that sent this request.
+    /// The session's token, and the connection that sent this request.
     let session: SessionToken
     let connection: SessionToken
     let context: RequestContext

@@ -59,9 +59,7 @@ package final class SharePartitions: PartitionObserver {
         case .call(let call, let callback): start(call) { [loop] in loop.post(callback.mail($0)) }
         case .hurry(let session): calls[session]?.hurry()
         case .abandon(let connection): calls[connection]?.abandon()
-        case .disconnected(let group, let member, let session):
-            calls[session]?.abandon()
-            end(session, of: member, in: group)
+        case .disconnected(let group, let member, let session): end(session, of: member, in: group)
         case .expire(let group, let key, let range):
             if case .success(let partition) = partition(key, of: group) { partition.expire(range) }
         }

@@ -21,7 +21,7 @@ final class ConnectionSessions: ConnectionResource {
     private let directory: ShareSessionDirectory
     private let partitions: SharePartitions
     private let sessionsMax: Int
-    /// Includes sessions that were closed or replaced on other connections, since records may be left to release.
+    /// Includes sessions that have since been closed or replaced on other connections.
     private var opened: [ShareSession.Key: ShareSession] = [:]
 
     init(token: SessionToken, directory: ShareSessionDirectory, partitions: SharePartitions, sessionsMax: Int)
@@ -66,8 +66,11 @@ final class ConnectionSessions: ConnectionResource {
     private func open(_ key: ShareSession.Key, of principal: Principal, in scope: Scope) throws(ShareError)
         -> ShareSession
     {
+        // The member keeps the records of a session that this one replaces.
+        let previous = find(key, of: principal, in: scope)
         let session =
-            opened[key] ?? ShareSession(key, of: principal, token: token, metrics: partitions.metrics)
+            opened[key].flatMap { $0 === previous ? $0 : nil }
+            ?? ShareSession(key, of: principal, token: previous?.token ?? token, metrics: partitions.metrics)
         if scope == .broker { directory.insert(session) }
         guard session.open(limit: sessionsMax) else {
             directory.close(session)
@@ -80,9 +83,10 @@ final class ConnectionSessions: ConnectionResource {
     }
 
     func connectionClosed() {
-        for (key, session) in exchange(&opened, with: [:]).sorted(by: { $0.key < $1.key }) {
+        for (key, session) in exchange(&opened, with: [:]).sorted(by: { $0.key < $1.key })
+        where session.isOpen {
             partitions.send(
-                .disconnected(group: key.group.text, session.member, token), about: key.group.text)
+                .disconnected(group: key.group.text, session.member, session.token), about: key.group.text)
             directory.close(session)
         }
     }

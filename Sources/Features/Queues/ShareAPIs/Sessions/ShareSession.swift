@@ -30,7 +30,7 @@ final class ShareSession: Sendable {
     let key: Key
     let member: MemberHash
     let principal: Principal
-    /// The connection that opened it. When that closes, the session ends and its records are released.
+    /// Marks the locks of its records. It names the connection that opened it, or that opened the session it replaced.
     let token: SessionToken
     private let state: Mutex<State> = Mutex(State())
     private let metrics: ShareMetrics
