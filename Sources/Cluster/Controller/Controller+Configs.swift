@@ -160,6 +160,12 @@ extension Controller {
     private func replace(
         _ resource: ConfigResource, with values: Values, in draft: inout Draft
     ) throws(MetadataError) {
+        var values = values
+        // Tools that apply a whole specification remove the configs that Kafka's internal topics do not have.
+        for (name, value) in resource.kind == .topic ? InternalTopic(named: resource.name)?.pinnedConfigs ?? [] : []
+        where name != "cleanup.policy" && values[name] == nil && draft.image.config(resource)[name] != nil {
+            values[name] = value
+        }
         let proposal = ProposedConfigs(values, of: resource, effective(draft.image))
         let (old, changed) = (proposal.old, proposal.changed)
         for name in changed { try ConfigDefinition.checkSize(of: values[name]) }

@@ -102,7 +102,6 @@ struct InternalTopicTests {
             ("cleanup.policy", .set, "delete"), ("cleanup.policy", .append, "delete"),
             ("cleanup.policy", .subtract, "compact"),
             ("cleanup.policy", .delete, nil), ("write.caching", .set, " TRUE"),
-            ("write.caching", .delete, nil), (unclean, .delete, nil),
         ]
         for change in changes {
             let alteration = ConfigAlteration(resource: .topic(transactions), changes: [change])
@@ -115,6 +114,21 @@ struct InternalTopicTests {
         #expect(error?.message.contains("must keep cleanup.policy=compact") == true)
         #expect(cluster.config(transactions) == before)
         #expect(try cluster.set(.topic(transactions), "segment.ms", "1000") == nil)
+    }
+
+    @Test mutating func `a tool that knows only Kafka's configs leaves the pinned ones in place`() throws {
+        #expect(try cluster.set(.topic(transactions), unclean, "true") == nil)
+        let deletion = ConfigAlteration(
+            resource: .topic(transactions),
+            changes: [("write.caching", .delete, nil), (unclean, .delete, nil)])
+        #expect(try cluster.refusal(.incrementalAlterConfigs([deletion], validateOnly: false)) == nil)
+        let legacy = ConfigReplacement(
+            resource: .topic(transactions), values: [("cleanup.policy", "compact")])
+        #expect(try cluster.refusal(.alterConfigs([legacy], validateOnly: false)) == nil)
+        #expect(
+            cluster.config(transactions) == [
+                "cleanup.policy": "compact", "write.caching": "false", unclean: "false",
+            ])
     }
 
     @Test mutating func `partitions cannot be added`() throws {
