@@ -9,7 +9,8 @@ import Vocabulary
 /// as it ends. The partition then waits up to a second for the client's next scan.
 ///
 /// The broker is still dropped where listing it would do harm:
-/// - Other clients could pick it for a request.
+/// - Other clients could pick it for a request. librdkafka's admin client would wait for it to list its groups, and
+///   its consumer would look for a new coordinator later. By default, only its producer allows auto-creation.
 /// - If it is silent rather than dead, only dropping it ends librdkafka's requests to it.
 /// - librdkafka keeps the reconnect backoff of a listed broker, and resets that only after 10 s without an attempt.
 ///   Over repeated crashes, the backoff would grow to 10 s and delay the client once the broker leads again.
@@ -20,7 +21,11 @@ struct FormerLeaders {
     let loop: LoopEnvironment
     let connections: ClientConnections
 
-    func add(to response: inout MetadataResponse, in view: ClusterView, for context: RequestContext) {
+    func add(
+        to response: inout MetadataResponse, of request: MetadataRequest, in view: ClusterView,
+        for context: RequestContext
+    ) {
+        guard request.allowAutoTopicCreation else { return }
         let dead = loop.broker.quorum.lostPeers.recent(at: loop.now, connectedForMs: Self.stableMs)
         guard !dead.isEmpty, !response.topics.isEmpty, isLibrdkafka(context) else { return }
         for node in view.nodes(includingFenced: true) where node.isFenced && dead.contains(node.id) {

@@ -178,7 +178,7 @@ final class MetadataHandler: AnyBrokerHandler {
             default: return Self.failure(of: name, id, .unknownTopicOrPartition)
             }
         }
-        formerLeaders.add(to: &response, in: view, for: context)
+        formerLeaders.add(to: &response, of: request, in: view, for: context)
         return response
     }
 

@@ -21,10 +21,10 @@ struct FailoverMetadataTests {
         lostPeers.disconnected(2, at: now)
     }
 
-    private func send(_ name: String) {
+    private func send(_ name: String, allowsCreation: Bool = false) {
         var (request, topic) = (MetadataRequest(), MetadataRequest.MetadataRequestTopic())
         topic.name = name
-        (request.topics, request.allowAutoTopicCreation) = ([topic], false)
+        (request.topics, request.allowAutoTopicCreation) = ([topic], allowsCreation)
         brokers.send(request, version: 12, to: 0, from: client)
     }
 
@@ -50,8 +50,8 @@ struct FailoverMetadataTests {
         lostPeers.connected(2, at: now)
     }
 
-    private func listedBrokers() throws -> [Int32]? {
-        send("orders")
+    private func listedBrokers(isProducer: Bool = true) throws -> [Int32]? {
+        send("orders", allowsCreation: isProducer)
         return try response(afterMs: 5)?.brokers.map(\.nodeId).sorted()
     }
 
@@ -69,7 +69,7 @@ struct FailoverMetadataTests {
         ("my-service", "1.0-librdkafka-2.16.1", true), ("apache-kafka-java", "4.3.1", false),
         ("kgo", "1", false),
     ])
-    func `only librdkafka is told of a dead broker, and only for a second`(
+    func `only a librdkafka producer is told of a dead broker, and only for a second`(
         software: String, version: String, isListed: Bool
     ) throws {
         try reconnect(forMs: 20_000, software: software, version: version)
@@ -77,6 +77,7 @@ struct FailoverMetadataTests {
         #expect(try listedBrokers() == nil)
         failOver()
         #expect(try response(afterMs: 5)?.brokers.map(\.nodeId).sorted() == (isListed ? [1, 2, 3] : [1, 3]))
+        #expect(try listedBrokers(isProducer: false) == [1, 3])
         brokers.advance(milliseconds: LostPeers.windowMs)
         #expect(try listedBrokers() == [1, 3])
     }
