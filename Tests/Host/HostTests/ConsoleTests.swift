@@ -5,7 +5,7 @@ import Logging
 import Server
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct ConsoleTests {
+@Suite struct ConsoleTests {
     private struct Server {
         let port: UInt16
         private let server: HTTPServer

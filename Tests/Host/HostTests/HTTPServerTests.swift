@@ -5,7 +5,7 @@ import Server
 import Synchronization
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct HTTPServerTests {
+@Suite struct HTTPServerTests {
     /// Responds with the path, except that `/large` overflows the socket buffers and `/held` waits for the test.
     private final class Server: Sendable {
         typealias Reply = @Sendable (HTTPServer.Answer?) -> Void

@@ -8,7 +8,7 @@ import Server
 import Testing
 
 /// Whole brokers on real sockets and files, that form a quorum in this process.
-@Suite(.timeLimit(.minutes(1)), .serialized) struct NodeClusterTests {
+@Suite(.serialized) struct NodeClusterTests {
     private let directory = TemporaryDirectory()
     private let ports: [UInt16]
 

@@ -13,7 +13,7 @@ import Vocabulary
 @testable import Server
 
 /// `/ready` and offline recovery, on real sockets and files.
-@Suite(.timeLimit(.minutes(1)), .serialized) struct NodeOperationsTests {
+@Suite(.serialized) struct NodeOperationsTests {
     private let directory = TemporaryDirectory()
 
     private func voters(_ count: Int) throws -> [BrokerSettings] {

@@ -5,7 +5,7 @@ import Server
 import Testing
 
 /// A whole broker on real sockets and files.
-@Suite(.timeLimit(.minutes(1)), .serialized) struct NodeTests {
+@Suite(.serialized) struct NodeTests {
     private let directory = TemporaryDirectory()
 
     private func settings(_ more: [String] = []) throws -> BrokerSettings {

@@ -8,7 +8,7 @@ import Vocabulary
 
 @testable import Host
 
-@Suite(.timeLimit(.minutes(1))) struct QuorumLoopTests {
+@Suite struct QuorumLoopTests {
     @Test func `a word that looks like a huge frame comes to the logic at once`() throws {
         let quorum = try TestQuorum()
         let client = try TestClient(port: quorum.port)

@@ -9,7 +9,7 @@ import Synchronization
 import Testing
 import Vocabulary
 
-@Suite(.timeLimit(.minutes(1))) struct ReactorTests {
+@Suite struct ReactorTests {
     @Test func `a frame cut at every byte is one frame`() throws {
         let server = try TestServer()
         let client = try TestClient(port: server.port)

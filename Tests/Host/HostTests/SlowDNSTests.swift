@@ -8,7 +8,7 @@ import Vocabulary
 @testable import Host
 @testable import Server
 
-@Suite(.timeLimit(.minutes(1))) struct SlowDNSTests {
+@Suite struct SlowDNSTests {
     /// Each lookup blocks until the test supplies its answer.
     private final class NameServer: Sendable {
         private let answers = Monitor<[String: ResolverPool.Addresses]>([:])

@@ -3,7 +3,7 @@ import Glibc
 import Server
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct SupervisorTests {
+@Suite struct SupervisorTests {
     /// Runs shell scripts, and notes what happens.
     private final class Watched {
         var events: [Supervisor.Event] = []

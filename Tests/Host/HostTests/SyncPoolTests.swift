@@ -8,16 +8,16 @@ import Vocabulary
 
 @testable import Host
 
-@Suite(.timeLimit(.minutes(1))) struct SyncPoolTests {
+@Suite struct SyncPoolTests {
     @Test func `everyone who asks is answered, and who asks while a target is synced shares the next sync`()
-        async throws
+        throws
     {
         let directory = TemporaryDirectory()
         let (disk, held) = try holdingSyncs(PosixDisk(directory.path))
         let files = try (0..<5).map { try disk.open("\($0)", .create) }
         let calls = Atomic(0)
         let pool = SyncPool<Int>(disk: disk) { _, _, _ in calls.add(1, ordering: .relaxed) }
-        let answers = await answers(of: 500) { index, done in
+        let answers = try answers(of: 500) { index, done in
             pool.sync([.file(files[index % 5]), .directory("")], owner: index, done: done)
             if index == 499 { held.leave() }
         }
@@ -28,13 +28,13 @@ import Vocabulary
         pool.stop(by: .distantFuture)
     }
 
-    @Test func `hundreds of files are synced by one call`() async throws {
+    @Test func `hundreds of files are synced by one call`() throws {
         let directory = TemporaryDirectory()
         let disk = try PosixDisk(directory.path)
         let files = try (0..<1000).map { try disk.open("\($0)", .create) }
         let calls = Atomic(0)
         let pool = SyncPool<Int>(disk: disk, threadsMax: 1) { _, _, _ in calls.add(1, ordering: .relaxed) }
-        let answers = await answers(of: 2) { index, done in
+        let answers = try answers(of: 2) { index, done in
             pool.sync(
                 index == 0 ? files.map { .file($0) } : [.file(files[7]), .file(files[7])], owner: index,
                 done: done)
@@ -44,27 +44,27 @@ import Vocabulary
         pool.stop(by: .distantFuture)
     }
 
-    @Test func `a failed sync is told to all it was for, and nothing succeeds after it`() async throws {
+    @Test func `a failed sync is told to all it was for, and nothing succeeds after it`() throws {
         let directory = TemporaryDirectory()
         let disk = try PosixDisk(directory.path)
         let file = try disk.open("file", .create)
         let pipe = try brokenFile(disk, directory)
         let pool = SyncPool<Int>(disk: disk)
-        let failed = await answers(of: 1) { index, done in
+        let failed = try answers(of: 1) { index, done in
             pool.sync([.file(pipe), .file(file)], owner: index, done: done)
         }
         #expect(failed[0].error != nil)
-        let later = await answers(of: 3) { index, done in pool.sync([.file(file)], owner: index, done: done) }
+        let later = try answers(of: 3) { index, done in pool.sync([.file(file)], owner: index, done: done) }
         #expect(later.allSatisfy { $0.error?.reason == .offline })
         pool.stop(by: .distantFuture)
     }
 
-    @Test func `a file removed meanwhile has nothing to be synced`() async throws {
+    @Test func `a file removed meanwhile has nothing to be synced`() throws {
         let disk = SimulatedDisk()
         let file = try disk.open("file", .create)
         try disk.remove("file")
         let pool = SyncPool<Int>(disk: disk)
-        let answers = await answers(of: 1) { index, done in pool.sync([.file(file)], owner: index, done: done)
+        let answers = try answers(of: 1) { index, done in pool.sync([.file(file)], owner: index, done: done)
         }
         #expect(answers[0].error == nil)
         pool.stop(by: .distantFuture)
@@ -132,14 +132,17 @@ import Vocabulary
     /// Asks so often, and waits for all answers.
     private func answers(
         of count: Int, ask: (Int, @escaping SyncPool<Int>.Done) -> Void
-    ) async -> [(owner: Int, error: DiskError?)] {
-        let (stream, continuation) = AsyncStream.makeStream(of: (owner: Int, error: DiskError?).self)
-        for index in 0..<count { ask(index) { continuation.yield(($0, $1)) } }
-        var found: [(owner: Int, error: DiskError?)] = []
-        for await answer in stream {
-            found.append(answer)
-            if found.count == count { break }
+    ) throws -> [(owner: Int, error: DiskError?)] {
+        let found = Mutex<[(owner: Int, error: DiskError?)]>([])
+        let pending = DispatchGroup()
+        for index in 0..<count {
+            pending.enter()
+            ask(index) { owner, error in
+                found.withLock { $0.append((owner, error)) }
+                pending.leave()
+            }
         }
-        return found
+        try #require(pending.wait(timeout: .now() + 60) == .success)
+        return found.withLock { $0 }
     }
 }
