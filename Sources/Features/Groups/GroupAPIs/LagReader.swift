@@ -134,7 +134,7 @@ package final class LagReader {
     /// - Parameter records: sorted.
     package func times(of records: [Record], completion: @escaping ([Record: Timestamp]) -> Void) {
         let gathering = Gathering(completion)
-        var reads: [(record: Record, reader: LogReader)] = []
+        var reads: [LocalTimeReads.Read] = []
         var remote: [BrokerID: [[Record]]] = [:]
         var (previous, fetchIndex): (TopicPartition?, Int) = (nil, 0)
         for record in records {
@@ -144,7 +144,7 @@ package final class LagReader {
                     gathering.found[record] = remoteTimes.time(
                         of: record, in: partition, reader)
                 } else {
-                    reads.append((record, reader))
+                    reads.append((record, reader, partition.highWatermark))
                 }
             } else if let leader = leader(of: record.partition), leader != loop.nodeID,
                 fetchIndex < Self.fetchesPerLeaderMax
@@ -186,7 +186,9 @@ package final class LagReader {
             for topic in response?.responses ?? [] {
                 for part in topic.partitions where part.errorCode == 0 {
                     let id = TopicPartition(topic: topic.topic, partition: part.partitionIndex)
-                    if let record = asked[id] { gathering.found[record] = firstTime(in: part.records ?? []) }
+                    guard let record = asked[id] else { continue }
+                    gathering.found[record] = firstTime(
+                        in: part.records ?? [], end: Offset(part.highWatermark))
                 }
             }
             gathering.end()
@@ -196,16 +198,19 @@ package final class LagReader {
 
 /// Reads the batches of local partitions, in the work pool. The loop reads `found` only after the work has ended.
 private final class LocalTimeReads: Work, @unchecked Sendable {
+    typealias Read = (record: LagReader.Record, reader: LogReader, end: Offset)
+
     private static let readsPerStep: Int = 16
 
-    private var pending: ArraySlice<(record: LagReader.Record, reader: LogReader)>
+    private var pending: ArraySlice<Read>
     private(set) var found: [LagReader.Record: Timestamp] = [:]
 
-    init(_ reads: [(record: LagReader.Record, reader: LogReader)]) { pending = reads[...] }
+    init(_ reads: [Read]) { pending = reads[...] }
 
     func step() -> Bool {
-        for (record, reader) in pending.prefix(Self.readsPerStep) {
-            found[record] = firstTime(in: (try? reader.batches(from: record.offset, maxBytes: 1)) ?? [])
+        for (record, reader, end) in pending.prefix(Self.readsPerStep) {
+            found[record] = firstTime(
+                in: (try? reader.batches(from: record.offset, maxBytes: 1)) ?? [], end: end)
         }
         pending = pending.dropFirst(Self.readsPerStep)
         return !pending.isEmpty
@@ -219,8 +224,13 @@ package protocol OlderRecordTimes {
 }
 
 /// The batch's first timestamp is at most a few milliseconds before that of a record in it.
-package func firstTime(in batches: [UInt8]) -> Timestamp? {
+/// - Returns: nil if only a transaction's marker or an empty batch is left before `end`.
+package func firstTime(in batches: [UInt8], end: Offset = Offset(.max)) -> Timestamp? {
     guard let header = try? BatchHeader(batches.span.bytes, at: 0) else { return nil }
+    if header.isControl || header.recordCount == 0, header.nextOffset >= end.value || header.maxTimestamp <= 0
+    {
+        return nil
+    }
     let hasBaseTimestamp = header.timestampType == .createTime && !header.hasDeleteHorizon
     return Timestamp(milliseconds: max(0, hasBaseTimestamp ? header.baseTimestamp : header.maxTimestamp))
 }

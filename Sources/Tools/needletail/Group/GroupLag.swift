@@ -141,7 +141,7 @@ extension GroupSession {
                 for topic in response.responses {
                     for part in topic.partitions {
                         let place = TopicPartition(topic: topic.topic, partition: part.partitionIndex)
-                        if let offset = offsets[place], let time = Self.time(of: offset, in: part.records ?? []) { found[place] = time }
+                        if let offset = offsets[place], let time = Self.time(of: offset, in: part.records ?? [], end: part.highWatermark) { found[place] = time }
                     }
                 }
                 if found.count == before { break }
@@ -151,10 +151,12 @@ extension GroupSession {
         return found
     }
 
-    private static func time(of offset: Int64, in records: [UInt8]) -> Timestamp? {
+    private static func time(of offset: Int64, in records: [UInt8], end: Int64) -> Timestamp? {
         var time: Timestamp?
         let place = TopicPartition(topic: "", partition: 0)
         guard let header = try? BatchHeader(records.span.bytes, at: 0), header.sizeInBytes <= records.count else { return nil }
+        // A transaction's marker, or what compaction has left, is nothing that the group has yet to read.
+        if header.isControl || header.recordCount == 0, header.nextOffset >= end || header.maxTimestamp <= 0 { return nil }
         let first = FetchedChunk(place: place, bytes: Array(records[..<header.sizeInBytes]), from: Offset(offset), before: nil, highWatermark: 0)
         try? first.forEachRecord { record, _ throws(RecordError) in
             time = record.timestamp
