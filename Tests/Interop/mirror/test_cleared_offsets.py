@@ -14,6 +14,6 @@ def test_a_cleared_position_is_mirrored_and_counts_as_unread(new_cluster, tmp_pa
         eventually(lambda: target.committed("g", "t") == 2, 30, what="the copied offset")
         topics = [{"name": "t", "partitions": [{"committedOffset": -2}]}]
         call(source.servers[0], "OffsetCommit", 8, groupId="g", topics=topics)
-        eventually(lambda: target.committed("g", "t") < 0, 30, what="the cleared offset")
+        eventually(lambda: target.committed("g", "t") == -2, 30, what="the cleared offset")
     warning = needletail("topic", "delete", "t", "-b", source.servers[0].bootstrap).stderr
     assert "2 records that group g has not read" in warning

@@ -43,7 +43,7 @@ extension OffsetFetchResponse {
             if code == 0 { code = error }
             let place = TopicPartition(topic: topic, partition: index)
             if offset >= 0 || includesCleared {
-                offsets[place] = CommittedOffset(offset: max(-1, offset), metadata: metadata ?? "")
+                offsets[place] = CommittedOffset(offset: offset, metadata: metadata ?? "")
             }
         }
         for topic in topics {

@@ -108,7 +108,7 @@ package struct GroupOperations {
 
     /// - Parameter places: nil for all.
     /// - Parameter isStable: waits until no open transaction commits these offsets (KIP-447).
-    /// - Parameter includesCleared: returns -1 where a group has committed a negative offset, which clears its position.
+    /// - Parameter includesCleared: also returns negative offsets. librdkafka takes -2 for the start of the log.
     package func offsets(
         of ids: [String], in places: [TopicPartition]? = nil, isStable: Bool = false,
         includesCleared: Bool = false
