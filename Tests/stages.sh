@@ -96,6 +96,8 @@ finish_ended_stages() {
 
 # One line about a running stage, from its log. The sourcing script may redefine this.
 progress_of() { tail -n 1 "$1"; }
+# The same for the lines that explain a failed stage.
+failure_of() { tail -n 40 "$1"; }
 
 print_progress() {
     local name line
@@ -113,7 +115,7 @@ print_summary() {
     for name in "${stage_names[@]}"; do
         if [ "${outcome[$name]:-}" != FAILED ]; then continue; fi
         printf '\n== the end of %s\n' "$stage_directory/$name.log"
-        tail -n 40 "$stage_directory/$name.log"
+        failure_of "$stage_directory/$name.log"
     done
     printf '\n%-12s %7s %7s  %s\n' stage "wall s" "CPU s" outcome
     for name in "${stage_names[@]}"; do
