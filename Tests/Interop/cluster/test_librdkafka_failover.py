@@ -36,7 +36,7 @@ def test_producers_move_to_the_successor_of_a_killed_leader(new_cluster):
         for producer in producers:
             producer.was_stranded = False
             producer.send()
-        eventually(lambda: all([producer.is_done() for producer in producers]), 30, what="the acknowledgements")
+        eventually(lambda: all(producer.is_done() for producer in producers), 30, what="the acknowledgements")
 
     write()
     dead.kill()
