@@ -29,7 +29,8 @@ def test_producers_move_to_the_successor_of_a_killed_leader(new_cluster):
     time.sleep(21)
     controller = cluster.leader()
     dead, other = (server for server in cluster.servers if server is not controller)
-    cluster.create("orders", [[dead.number, other.number, controller.number], [controller.number]])
+    replicas = [dead.number, other.number, controller.number]
+    cluster.create("orders", [replicas, replicas[::-1]])
     producers = [WatchedProducer(cluster) for _ in range(12)]
 
     def write():
