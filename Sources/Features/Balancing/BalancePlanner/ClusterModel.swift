@@ -7,7 +7,7 @@ package struct ClusterModel: Sendable {
         package let path: String
         /// The bytes of replicas at which it rejects writes. Nil if unknown.
         package let capacity: Int64?
-        /// The part of `capacity` that is used only to restore a replica count.
+        /// The part of `capacity` that no move may use.
         package var reserve: Int64 = 0
         /// Includes the replicas that are moving away.
         package var storedBytes: Int64 = 0
@@ -47,6 +47,8 @@ package struct ClusterModel: Sendable {
         private var directories: [Int] = []
         /// The brokers that a reassignment in progress removes.
         package var removing: [BrokerID] = []
+        /// Those to which it is still copying.
+        package var adding: [BrokerID] = []
         package var outOfSync: [BrokerID: Lag] = [:]
         package var bytes: Int64
         package var bytesPerSecond: Int64 = 0
@@ -73,6 +75,7 @@ package struct ClusterModel: Sendable {
 
         fileprivate mutating func reassign(to target: [BrokerID]) {
             if !directories.isEmpty { directories = target.map { self[directoryOn: $0] } }
+            adding = target.filter { adding.contains($0) || !replicas.contains($0) && !removing.contains($0) }
             (removing, replicas, isMoving) = (
                 (removing + replicas).filter { !target.contains($0) }, target, true
             )

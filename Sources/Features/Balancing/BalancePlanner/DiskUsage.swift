@@ -7,7 +7,6 @@ struct DiskUsage {
     let node: Int
     let path: String
     let isCordoned: Bool
-    private let capacity: Int64
     private let highMark: Int64
     private let lowMark: Int64
     /// After all moves.
@@ -17,7 +16,8 @@ struct DiskUsage {
 
     init(_ directory: ClusterModel.Directory, on node: Int, maxPercent: Int) {
         (self.node, path, isCordoned) = (node, directory.path, directory.isCordoned)
-        (capacity, peak) = (min(directory.capacity ?? .max, Self.unlimited), directory.storedBytes)
+        peak = directory.storedBytes
+        let capacity = min(directory.capacity ?? .max, Self.unlimited)
         let percent = max(0, capacity - min(directory.reserve, capacity / 2)) / 100
         (highMark, lowMark) = (percent * Int64(maxPercent), percent * Int64(maxPercent - Self.marginPercent))
     }
@@ -26,8 +26,11 @@ struct DiskUsage {
     /// Negative above the level that moves may fill it to.
     var room: Int64 { lowMark - used }
 
-    /// Whether it would still take writes with a copy of that size.
-    func canHold(_ bytes: Int64) -> Bool { peak + bytes <= capacity }
+    /// The limit binds even a repair: two copies that take writes are better than three that take none.
+    func canHold(_ bytes: Int64) -> Bool { bytes == 0 || peak + bytes <= highMark }
+
+    /// For a copy in progress. The part that has arrived counts twice, since the reports do not tell it apart.
+    mutating func expect(_ bytes: Int64) { peak += bytes }
 
     mutating func beginPlanning() { peak = max(peak, used) }
 

@@ -29,7 +29,7 @@ extension Layout {
     /// The directory that would take the replica.
     /// - Parameters:
     ///   - leaving: a replica that leaves the node in exchange.
-    ///   - isUrgent: the directory may become too full, as long as it takes writes.
+    ///   - isUrgent: the directory may fill up to its limit, without the usual margin.
     func disk(for replica: Int, on node: Int, leaving: Int? = nil, isUrgent: Bool = false) -> Int? {
         let (bytes, original) = (partition(of: replica).bytes, originalDisk(of: replica, on: node))
         var best: Int?
@@ -116,4 +116,6 @@ extension Layout {
 
 extension UnmetGoal {
     static let addSpace: String = "add a broker, grow a volume, or shorten retention"
+
+    package var lacksSpace: Bool { remedy == Self.addSpace }
 }

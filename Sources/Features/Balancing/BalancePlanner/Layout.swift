@@ -90,6 +90,7 @@ final class Layout {
                 if node >= model.brokers.count { indices[id] = node }
                 let disk = nodes[node].disks.lowerBound + partition[directoryOn: id]
                 replicas.append(Replica(partition: partitions.count, originalNode: node, originalDisk: disk))
+                if partition.isMoving, partition.adding.contains(id) { disks[disk].expect(partition.bytes) }
             }
             add(partition, firstReplica: first)
         }

@@ -15,9 +15,13 @@ struct ReplicaCountGoal: Goal {
     func pursue() {
         let movable = layout.partitions.indices.filter { layout.partitions[$0].isMovable }
         if let factor { for partition in movable { shrink(partition, to: factor) } }
-        let homeless = movable.flatMap { layout.partitions[$0].replicas.filter(needsPlace) }
-        // Small replicas fit where large ones have left gaps.
-        for replica in homeless.sorted(by: { layout.weight(of: $0) > layout.weight(of: $1) }) {
+        let homeless: [(replica: Int, copies: Int, weight: Int64)] = movable.flatMap { index in
+            let all = layout.partitions[index].replicas
+            let missing = all.filter(needsPlace)
+            return missing.enumerated().map { ($1, all.count - missing.count + $0, layout.weight(of: $1)) }
+        }
+        // Scarce space goes to the partitions with the fewest copies. Small replicas fit where large ones have left gaps.
+        for (replica, _, _) in homeless.sorted(by: { ($0.copies, $1.weight) < ($1.copies, $0.weight) }) {
             guard let disk = layout.bestDisk(for: replica, isUrgent: true, where: { _ in true }) else {
                 continue
             }

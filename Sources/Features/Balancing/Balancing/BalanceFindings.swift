@@ -14,6 +14,7 @@ package struct BalanceFindings: Sendable {
 
     package init(_ model: ClusterModel, _ policy: BalancerPolicy, voters: [BrokerID]) {
         checkGoals(model, policy)
+        checkSpareSpace(model, policy)
         checkTasks(policy)
         checkBrokers(model)
         checkThrottles(model, policy.image)
@@ -53,6 +54,16 @@ package struct BalanceFindings: Sendable {
                 unmet.remedy.prefix(1).uppercased() + unmet.remedy.dropFirst() + ".",
                 isProblem: unmet.goal == .racks)
         }
+    }
+
+    private mutating func checkSpareSpace(_ model: ClusterModel, _ policy: BalancerPolicy) {
+        guard policy.lost.isEmpty,
+            let (id, unmet) = model.unrepairableLoss(
+                diskMaxPercent: policy.scope(of: .automatic).diskMaxPercent)
+        else { return }
+        add(
+            "no_room_for_repair", "The loss of broker \(id) could not be repaired, because \(unmet.message).",
+            unmet.remedy.prefix(1).uppercased() + unmet.remedy.dropFirst() + ".")
     }
 
     private mutating func checkTasks(_ policy: BalancerPolicy) {

@@ -27,7 +27,7 @@ package enum BalancerProperties: ConfigRules {
     package static let diskMaxPercent: Setting<Int> = .init(
         "balancer.disk.max.percent", PlanScope.defaultDiskMaxPercent, in: .range(10, 100),
         reach: .clusterWide,
-        "Replicas leave a log directory when they take more than this share of the space that is available to them. Needletail only."
+        "Replicas leave a log directory when they take more than this share of the space that is available to them, and no move fills one further. Needletail only."
     )
     package static let pinned: Setting<Bool> = .init(
         "balancer.pinned", false, of: .topic, isListed: false,

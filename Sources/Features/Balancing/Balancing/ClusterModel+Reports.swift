@@ -17,7 +17,9 @@ extension ClusterModel {
                 var partition = Partition(
                     TopicPartition(topic: topic.name, partition: Int32(index)), replicas: state.targetReplicas
                 )
-                partition.isMoving = state.isMoving
+                (partition.isMoving, partition.adding) = (
+                    state.isMoving, state.adding.filter { !state.isr.contains($0) }
+                )
                 for id in partition.replicas where !state.isr.contains(id) {
                     partition.outOfSync[id] = Self.lag(on: id, state, in: image)
                 }

@@ -62,8 +62,55 @@ struct PlannerTests {
         #expect(model.plan().unmet.map(\.goal) == [.topicSpread, .bytes])
         #expect(
             model.plan(.drain(1)).unmet.map(\.message) == [
-                "t-4 and 11 more partitions cannot leave broker 1: no eligible broker has enough free space"
+                "t-3 and 12 more partitions cannot leave broker 1: no eligible broker has enough free space"
             ])
+    }
+
+    /// Four brokers, and partitions of 1 GB that each lack one of them.
+    private func filled(percent: Int64) -> ClusterModel {
+        let ids: [BrokerID] = [1, 2, 3, 4]
+        var model = ClusterModel(racks: "----", (0..<40).map { index in ids.filter { $0 != ids[index % 4] } })
+        for index in ids.indices {
+            model.brokers[index].directories = [.init(path: "/a", capacity: 3000 * gigabyte / percent)]
+            model.brokers[index].directories[0].storedBytes = 30 * gigabyte
+        }
+        return model
+    }
+
+    @Test(arguments: [BalanceTask.automatic, .drain(4)])
+    func `a repair stops at the disk limit, and says so`(task: BalanceTask) {
+        var (model, scope) = (filled(percent: 75), PlanScope(task))
+        model.brokers[3].isRunning = false
+        (scope.leaving, scope.lastGoal) = ([4], .diskCapacity)
+        let plan = BalancePlan(model, scope)
+        // 85 % of 40 GB.
+        #expect([1, 2, 3].map(model.after(plan).bytes(on:)) == Array(repeating: 34 * gigabyte, count: 3))
+        #expect(plan.unmet.map(\.lacksSpace) == [true])
+    }
+
+    @Test func `copies in progress count against the limit, and so do the replicas that have yet to leave`() {
+        var model = ClusterModel(racks: "---", [[1], [2], [1]], gigabytes: [4, 4, 1])
+        model.brokers[1].directories = [.init(path: "/a", capacity: 10 * gigabyte)]
+        model.brokers[1].directories[0].storedBytes = 4 * gigabyte
+        model.brokers[2].directories[0].isCordoned = true
+        #expect(model.plan(.drain(1)).moves.count == 1)
+        model.begin(
+            [(0, 1, 2), (1, 2, 3)].map { (index: Int, from: BrokerID, to: BrokerID) in
+                ReplicaMove(model.partitions[index].name, from: [from], to: [to], bytes: 0, goal: .bytes)
+            })
+        #expect(model.plan(.drain(1)).moves.isEmpty)
+    }
+
+    @Test func `scarce space goes to the partition with the fewest copies`() {
+        var model = ClusterModel(racks: "----", [[1, 2, 3], [1, 2]], gigabytes: [5, 4])
+        model.brokers[2].directories[0].isCordoned = true
+        model.brokers[3].directories = [.init(path: "/a", capacity: 10 * gigabyte)]
+        #expect(model.plan(.drain(1)).moves.map(\.to) == [[4, 2]])
+    }
+
+    @Test(arguments: [(60, false), (75, true)])
+    func `a loss that would not fit is known beforehand`(percent: Int64, isReported: Bool) {
+        #expect((filled(percent: percent).unrepairableLoss(diskMaxPercent: 85) != nil) == isReported)
     }
 
     @Test func `a full directory is relieved within its broker`() {
