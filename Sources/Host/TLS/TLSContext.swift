@@ -15,7 +15,8 @@ package final class TLSContext: @unchecked Sendable {  // The SSL_CTX is not mod
     /// A longer list of acceptable issuers would not fit into the handshake messages that Java accepts.
     private static let announcedIssuersMax: Int = 64
 
-    package init(_ settings: TLSSettings, role: Role) throws(TLSError) {
+    /// - Parameter isBroker: for a client, whether its handshakes carry the `BrokerMark`.
+    package init(_ settings: TLSSettings, role: Role, isBroker: Bool = false) throws(TLSError) {
         ERR_clear_error()
         guard let pointer = SSL_CTX_new(role == .server ? TLS_server_method() : TLS_client_method()) else {
             throw .openSSL("cannot initialize OpenSSL")
@@ -30,6 +31,7 @@ package final class TLSContext: @unchecked Sendable {  // The SSL_CTX is not mod
         SSL_CTX_ctrl(pointer, SSL_CTRL_SET_SESS_CACHE_MODE, Int(SSL_SESS_CACHE_OFF), nil)
         SSL_CTX_set_num_tickets(pointer, 0)
         SSL_CTX_ctrl(pointer, SSL_CTRL_SET_DH_AUTO, 1, nil)
+        if isBroker { try BrokerMark.add(to: pointer) }
         try setProtocols(settings)
         try loadKey(settings)
         try loadTrust(settings)

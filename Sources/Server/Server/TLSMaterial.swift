@@ -125,13 +125,13 @@ struct TLSMaterial: Sendable {
         _ settings: TLSSettings, _ role: Role
     ) throws(TLSError) -> ListenerTLS.Contexts {
         if role == .outbound {
-            let client = try TLSContext(settings, role: .client)
+            let client = try TLSContext(settings, role: .client, isBroker: true)
             // Nothing is accepted, so `server` only supplies the certificate's expiry.
             return ListenerTLS.Contexts(server: client, client: client)
         }
         var contexts = ListenerTLS.Contexts(server: try TLSContext(settings, role: .server), client: nil)
         if role == .clients { return contexts }
-        let client = try TLSContext(settings, role: .client)
+        let client = try TLSContext(settings, role: .client, isBroker: true)
         contexts.client = client
         if let problem = validityProblem(contexts) {
             throw TLSError("\(problem), so other brokers would refuse it; supply a valid one")

@@ -19,6 +19,8 @@ final class ServerHandshake: @unchecked Sendable {
     let listener: ListenerTLS
     /// Goes to the front of the queue: the quorum must not wait behind clients.
     let isUrgent: Bool
+    /// The peer says that it is a broker.
+    private(set) var hasBrokerMark: Bool = false
     private(set) var hasStarted: Bool = false
     private(set) var session: TLSSession?
     private(set) var outcome: TLSSession.Outcome = .wantsRead
@@ -39,11 +41,12 @@ final class ServerHandshake: @unchecked Sendable {
     /// Tells from the first byte, which stays in the socket, what the peer speaks.
     func opening() -> Opening {
         if hasStarted { return .tls }
-        var byte: UInt8 = 0
-        let count = recv(descriptor, &byte, 1, Int32(MSG_PEEK | MSG_DONTWAIT))
+        var bytes = [UInt8](repeating: 0, count: BrokerMark.prefixBytes)
+        let count = recv(descriptor, &bytes, BrokerMark.prefixBytes, Int32(MSG_PEEK | MSG_DONTWAIT))
         if count < 0, errno == EAGAIN || errno == EINTR { return .nothingYet }
         if count <= 0 { return .closed }
-        hasStarted = byte == Self.firstByte
+        hasStarted = bytes[0] == Self.firstByte
+        hasBrokerMark = hasStarted && BrokerMark.isPresent(in: bytes[..<count])
         return hasStarted ? .tls : .plaintext
     }
 
