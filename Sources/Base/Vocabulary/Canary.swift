@@ -169,6 +169,8 @@ package enum Canary: UInt8, CaseIterable, Sendable {
         case acknowledgesUnsyncedStream = 81
         /// A partition that leaves a replication stream is not fetched again.
         case forgetsUnstreamedPartition = 82
+        /// A planned leader change does not wait for the new leader to catch up.
+        case skipsHandover = 83
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

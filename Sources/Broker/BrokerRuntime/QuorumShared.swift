@@ -13,6 +13,14 @@ package final class QuorumShared: Sendable {
     /// The broker is shutting down, although it may still serve requests.
     package var isStopping: Bool { stopWasRequested.load(ordering: .relaxed) }
 
+    /// The longest time for which a leader keeps its role, so that its successor can catch up.
+    package static let handoverMaxMs: Int64 = 10_000
+
+    private let successorsAreElected = Atomic(false)
+
+    /// The controller has responded to the shutdown. The new leaders may still be catching up.
+    package var hasSuccessors: Bool { successorsAreElected.load(ordering: .acquiring) }
+
     private let leadsNothing = Atomic(false)
 
     /// Others lead what this broker led, as far as there are any.
@@ -46,6 +54,8 @@ package final class QuorumShared: Sendable {
     }
 
     package func beginStopping() { stopWasRequested.store(true, ordering: .relaxed) }
+
+    package func successorsElected() { successorsAreElected.store(true, ordering: .releasing) }
 
     package func handedOver() { leadsNothing.store(true, ordering: .releasing) }
 

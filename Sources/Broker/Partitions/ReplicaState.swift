@@ -50,6 +50,7 @@ struct ReplicaState: Sendable {
     /// The control loop checks the ISR for stalls.
     private var isWatched: Bool = false
     var isClosedForMove: Bool = false
+    var handover: HandoverState = HandoverState()
     /// The last replicated offset that this follower received.
     var leaderReplicatedOffset: Offset = 0
     var membership: ISRMembership = ISRMembership()
@@ -80,7 +81,7 @@ struct ReplicaState: Sendable {
         guard !isOffline, state.partitionEpoch > partitionEpoch || isRetry else { return 0 }
         defer { checkInvariants() }
         let (isNewEpoch, wasInSync) = (state.leaderEpoch > leaderEpoch, membership.isInSync)
-        if isNewEpoch { (leaderEpoch, hasResigned) = (state.leaderEpoch, false) }
+        if isNewEpoch { (leaderEpoch, hasResigned, handover) = (state.leaderEpoch, false, HandoverState()) }
         (partitionEpoch, self.broker, proposalInFlight) = (state.partitionEpoch, broker, nil)
         membership.update(to: state, on: broker, log: log, hasRemoteLog: tier.isUsed)
         let isElected = state.leader == broker && (!isLeader || isNewEpoch)
@@ -324,7 +325,8 @@ struct ReplicaState: Sendable {
 
     @inline(__always)
     func writeError(_ id: @autoclosure () -> TopicPartition) -> Partition.Failure? {
-        if isLed, !isClosedForMove { return nil }
-        return error(id()) ?? .notLeader("\(id()) is moving to another log directory")
+        if isLed, !isClosedForMove, handover.phase == .idle { return nil }
+        let target: StaticString = isClosedForMove ? "log directory" : "leader"
+        return error(id()) ?? .notLeader("\(id()) is moving to another \(target)")
     }
 }

@@ -140,15 +140,19 @@ package struct BrokerLifecycle {
     // MARK: - Shutdown
 
     /// Moves leadership to other brokers while this one still responds, so that clients do not wait.
-    package func handOverLeadership() {
+    package func handOverLeadership(_ roles: ReplicaRoles) {
         let (quorum, own) = (loop.broker.quorum, loop.nodeID)
         quorum.beginStopping()
+        let awaitHandovers: () -> Void = { [unowned roles] in
+            quorum.successorsElected()
+            roles.whenSettled { quorum.handedOver() }
+        }
         guard loop.phase == .serving,
             loop.image.partitions.contains(where: { $1.leader == own && $1.isr.count > 1 })
         else {
-            return quorum.handedOver()
+            return awaitHandovers()
         }
-        controller.submit(.startBrokerShutdown(own, epoch: loop.brokerEpoch)) { _ in quorum.handedOver() }
+        controller.submit(.startBrokerShutdown(own, epoch: loop.brokerEpoch)) { _ in awaitHandovers() }
     }
 
     /// The logs of this directory of which the next start must know again that they may have lost cached writes.

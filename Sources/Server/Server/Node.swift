@@ -217,7 +217,9 @@ package final class Node: Sendable {
     /// Other brokers take over its partitions, before its clients are let go.
     private func handOver(until deadline: Instant) {
         reactor.post(.control(StopNotice()))
-        Self.wait(until: deadline) { broker.quorum.hasHandedOver }
+        Self.wait(until: deadline) { broker.quorum.hasSuccessors }
+        guard broker.quorum.hasSuccessors else { return }
+        Self.wait(until: deadline.adding(milliseconds: QuorumShared.handoverMaxMs)) { broker.quorum.hasHandedOver }
     }
 
     /// The quorum closes the broker's session, and hands the leadership over; if it cannot, others will notice.

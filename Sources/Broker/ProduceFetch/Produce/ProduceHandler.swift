@@ -53,8 +53,8 @@ package final class ProduceHandler: InPlaceHandler {
     private let codecs: CodecScratch = CodecScratch()
     private let schemas: any ProduceValidator
     private var staging: ProduceStaging = ProduceStaging()
-    /// Set if the request being staged is postponed for a log move.
-    private var movingPartition: TopicIDPartition?
+    /// Set if the request being staged is postponed for a log move or a handover.
+    private var pausedPartition: TopicIDPartition?
     private var inflationLeft: Int = ProduceHandler.burstInflationMax
     private var verification: (topologyVersion: UInt64, isEnabled: Bool) = (.max, true)
 
@@ -93,7 +93,7 @@ package final class ProduceHandler: InPlaceHandler {
         var at = 0
         let pending = try readHead(of: request, &at)
         staging.begin(pending)
-        movingPartition = nil
+        pausedPartition = nil
         do throws(WireError) {
             try stageTopics(
                 Scope(body: request.body, pending: pending, validation: validation, routes: routes), &at)
@@ -114,12 +114,12 @@ package final class ProduceHandler: InPlaceHandler {
     private func postpone(_ request: InPlaceRequest, routes: PeerRoutes?) throws(WireError) {
         staging.withdrawLast()
         schemas.discardViolations()
-        guard let movingPartition else { return try validateInPool(request, routes: routes) }
-        LogMoveWait(request, for: movingPartition, on: loop).wait { [unowned self] request in
+        guard let pausedPartition else { return try validateInPool(request, routes: routes) }
+        PausedProduce(request, for: pausedPartition, on: loop).wait { [unowned self] request in
             do throws(WireError) {
                 try validateInPool(request, routes: routes)
             } catch {
-                invariantFailed("a Produce request failed to parse after a log move: \(error)")
+                invariantFailed("a Produce request failed to parse after a pause: \(error)")
             }
         }
     }
@@ -310,10 +310,10 @@ package final class ProduceHandler: InPlaceHandler {
         if let failure = partition.refusalToWrite(
             inSyncMin: pending.acks == -1 ? topic.config.minInSyncReplicas : 0)
         {
-            guard case .inline = scope.validation, partition.isClosedForMove else {
+            guard case .inline = scope.validation, partition.isPausingWrites else {
                 return reject(failure.code, failure.message)
             }
-            (movingPartition, staging.isPostponed) = (partition.key, true)
+            (pausedPartition, staging.isPostponed) = (partition.key, true)
             return
         }
         switch disks.check(partition) {

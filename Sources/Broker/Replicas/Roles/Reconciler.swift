@@ -165,7 +165,12 @@ package final class Reconciler: LoopService {
         _ assigned: inout [DirectoryAssignment]
     ) {
         let (own, index) = (loop.nodeID, partition.id.partition)
-        guard state.replicas.contains(own) else { return removeReassigned(partition, of: topic, state) }
+        guard state.replicas.contains(own) else {
+            if !roles.awaitsHandover(to: state, of: partition) {
+                removeReassigned(partition, of: topic, state)
+            }
+            return
+        }
         roles.assign(state, to: partition)
         // A re-created replica may report its directory once the partition has a leader.
         if state.directory(on: own).map(Self.unknownDirectories.contains) == true, state.leader != .none,

@@ -13,23 +13,37 @@ package final class ReplicaRoles: LoopService {
     private let demoted: DemotedLogs
     private var restoring: [Partition] = []
     private var busy: BusyPartitions = BusyPartitions()
+    private var handovers: Handovers
 
     package init(
         loop: ControlEnvironment, topics: HostedTopics, leaderChanges: LeaderChanges, syncer: PartitionSyncer,
         disks: DiskMonitor
     ) {
         demoted = DemotedLogs(loop: loop, disks: disks)
+        handovers = Handovers(loop: loop)
         self.loop = loop
         self.topics = topics
         self.leaderChanges = leaderChanges
         self.syncer = syncer
     }
 
-    package var nextWake: Instant? { busy.nextRetry(after: loop.now) }
+    package var nextWake: Instant? { Instant.earliest(busy.nextRetry(after: loop.now), handovers.nextWake) }
+
+    /// Calls `action` once every committed leader change has taken effect here.
+    func whenSettled(_ action: @escaping () -> Void) {
+        if loop.phase != .serving || handovers.isEmpty && !topics.hasChanges { return action() }
+        loop.after(ms: BusyPartitions.retryMs) { [unowned self] in whenSettled(action) }
+    }
+
+    /// For a replica that `state` removes. If so, the partition is reconciled again after the handover.
+    func awaitsHandover(to state: PartitionState, of partition: Partition) -> Bool {
+        handovers.delays(state, of: partition)
+    }
 
     /// - Parameter isNew: the replica does not fetch until `startFetching`.
     package func assign(_ state: PartitionState, to partition: Partition, isNew: Bool = false) {
         loop.remoteTier?.updateRemoteLog(of: partition)
+        if handovers.delays(state, of: partition) { return }
         let before = partition.leadership
         let truncation = demoted.pendingOffset(of: partition, state)
         guard let loops = partition.become(state, on: loop.nodeID, mayLead: truncation == nil) else {
@@ -79,6 +93,12 @@ package final class ReplicaRoles: LoopService {
     }
 
     package func advance() {
+        for (partition, state) in handovers.takeEnded() {
+            if partition.offlineReason == nil { assign(state, to: partition) }
+            if !state.replicas.contains(loop.nodeID) {
+                topics.markChanged(partition.topicID, partition: partition.id.partition)
+            }
+        }
         if busy.isEmpty { return }
         for change in busy.takeChanges() where change.partition.offlineReason == nil {
             if change.needsConfig, let topic = topics[change.partition.topicID] {

@@ -61,7 +61,9 @@ final class FetchApplier {
         case .none: break
         case .offsetOutOfRange where part.logStartOffset >= 0:
             return pauses.adjust(.reset(at: part.logStartOffset), replica, session)
-        default: return pauses.pause(replica, session, part.error.name)
+        default:
+            partition.leaderRefusedFetch(in: replica.leaderEpoch)
+            return pauses.pause(replica, session, part.error.name)
         }
         guard var position = partition.position(replicated: part.removals.replicated),
             position.leaderEpoch == replica.leaderEpoch

@@ -4,9 +4,9 @@ import Partitions
 import Requests
 import Vocabulary
 
-/// Holds a Produce request while its partition switches log directories, so that the producer need not retry.
+/// Holds a Produce request while its partition switches log directories or leaders, so that the producer need not back off.
 /// The connection's later requests wait too, which keeps their order and limits the memory.
-final class LogMoveWait {
+final class PausedProduce {
     private static let waitMaxMs: Int64 = 2000
     private static let checkMs: Int64 = 2
 
@@ -32,7 +32,7 @@ final class LogMoveWait {
         loop.timers.schedule(at: loop.now.adding(milliseconds: Self.checkMs)) { [self] in
             if request.connection.isClosed { return }
             let current = loop.topology.topic(id: partition.topic)?.partition(partition.partition)
-            if current?.isClosedForMove == true, loop.now < deadline { return wait(then: resume) }
+            if current?.isPausingWrites == true, loop.now < deadline { return wait(then: resume) }
             withExtendedLifetime(self) { resume(request) }
         }
     }

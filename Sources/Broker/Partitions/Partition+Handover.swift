@@ -1,0 +1,52 @@
+import CommitLog
+package import Metadata
+package import Vocabulary
+
+/// One replica's view of a running handover.
+package struct HandoverProgress: Equatable, Sendable {
+    /// Changes whenever a replica that is waited for advances.
+    package var position: Int64 = 0
+    package var isComplete: Bool = false
+    /// The leader has acknowledged records without a commit, and its successor lacks some.
+    package var risksRecords: Bool = false
+}
+
+extension Partition {
+    /// Whether a write should wait, because the replica is about to switch its directory or its role.
+    package var isPausingWrites: Bool {
+        withState { $0.isClosedForMove || $0.handover.phase != .idle && !$0.isOffline }
+    }
+
+    /// - Returns: false if the handover of this leader epoch has already ended.
+    package func beginHandover() -> Bool {
+        withState { state in
+            if state.handover.phase == .ended { return false }
+            state.handover.phase = .running
+            return true
+        }
+    }
+
+    /// Writes stay paused until `become`.
+    package func endHandover() { withState { $0.handover.phase = .ended } }
+
+    /// - Parameter next: the state that ends the leader epoch.
+    package func handoverProgress(to next: PartitionState) -> HandoverProgress {
+        // A write that began before the handover can still extend the log.
+        let isWriting: Bool = tryFiles { _ in true } == nil
+        return withReader { state, reader in
+            guard state.handover.phase == .running, let end = reader?.endOffset else {
+                return HandoverProgress(isComplete: true)
+            }
+            guard var progress = state.leader?.handoverProgress(to: next) else {
+                return HandoverProgress(position: end.value, isComplete: state.handover.isReleased)
+            }
+            if isWriting { progress.isComplete = false }
+            return progress
+        }
+    }
+
+    /// The leader has responded to a fetch with an error.
+    package func leaderRefusedFetch(in epoch: LeaderEpoch) {
+        withState { if $0.isFollowing(epoch) { $0.handover.leaderRefused() } }
+    }
+}
