@@ -168,7 +168,7 @@ let modules: [Module] = [
 
     Module("Clients/Admin", optimize: .off, uses: "Client Messages Records Vocabulary Wire"),
     Module("Clients/Client", optimize: .size, uses: "Authentication Cryptography Messages Records Vocabulary Wire ZooKeeper"),
-    Module("Clients/ClientRuntime", uses: "Admin CJansson CLinux Client ClientSessions ClientSockets JSONValues Records TLS Vocabulary"),
+    Module("Clients/ClientRuntime", uses: "Admin CJansson CLinux Client ClientSessions ClientSockets JSONValues Messages Records TLS Vocabulary"),
     Module("Clients/ClientSessions", optimize: .size, uses: "Admin Client Messages Records Vocabulary Wire ZooKeeper"),
     Module("Clients/ClientSockets", uses: "Admin Client Platform SystemCalls TLS Vocabulary"),
     Module("Clients/Needletail", uses: "Admin Authentication Client ClientSessions ClientSockets Logging Messages Platform Records TLS Vocabulary Wire ZooKeeper"),
@@ -193,7 +193,7 @@ let modules: [Module] = [
     Module("Tools/schemagen", kind: .program, optimize: .off, uses: "SchemaGenerator"),
     Module("Tools/simulate", kind: .program, optimize: .off, uses: "ArgumentParser Simulation Vocabulary CSingleThread"),
 
-    Module("Simulation", optimize: .size, uses: "Admin Assembly Authentication BackupAdmin BalancePlanner Balancing BalancingAdmin BrokerCore BrokerRuntime Client ClientSessions CommitLog Configuration Coordinators CoreProperties Cryptography HashTreeCollections JSONValues Messages Metadata MetadataLog MirrorCopy MirrorTool Partitions PlacementAdmin Ports Quorum Records RemoteLog RemoteReads ShareAPIs SimulatedDisk Tiering Vocabulary Wire ZooKeeper"),
+    Module("Simulation", optimize: .size, uses: "Admin Assembly Authentication BackupAdmin BalancePlanner Balancing BalancingAdmin BrokerCore BrokerRuntime Client ClientSessions CommitLog Configuration Coordinators CoreProperties Cryptography HashTreeCollections JSONValues Messages Metadata MetadataLog MirrorCopy MirrorTool Partitions PlacementAdmin Ports Quorum Records RemoteLog RemoteReads Replicas ShareAPIs SimulatedDisk Tiering Vocabulary Wire ZooKeeper"),
 ]
 
 let tests: [Module] = [

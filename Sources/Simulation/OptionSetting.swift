@@ -45,6 +45,7 @@ package struct OptionSetting {
     private static var choices: [String: [String]] {
         [
             "faults": FaultOptions.names, "actions": OperatorAction.allCases.map(\.rawValue),
+            "episodes": HistoryOptions.Episode.allCases.map(\.rawValue),
             "sickness": Sickness.allCases.map(\.rawValue),
             "storeFaults": StoreOptions.Fault.allCases.map(\.rawValue),
             "topic": TopicSpec.Policy.allCases.map(\.rawValue) + TopicSpec.features.map(\.key),
@@ -90,6 +91,22 @@ package struct OptionSetting {
         all["fileSuffix"] = plain(\.faults.operations.fileSuffix)
         return all.merging(workloadSetters) { first, _ in first }.merging(shareSetters) { first, _ in first }
             .merging(livenessSetters) { first, _ in first }.merging(tieringSetters) { first, _ in first }
+            .merging(historySetters) { first, _ in first }
+    }
+
+    /// Each of these turns the history mode on.
+    private static var historySetters: [String: Setter] {
+        var all: [String: Setter] = [:]
+        all["history"] = { $1 == "true" ? () : nil }
+        all["episodes"] = list(\.history.episodes)
+        all["fullPercent"] = number(\.history.fullPercent)
+        all["batchBytes"] = number(\.history.batchBytes, min: 1)
+        return all.mapValues { setter in
+            { options, text in
+                options.enableHistory()
+                return setter(&options, text)
+            }
+        }
     }
 
     private static var tieringSetters: [String: Setter] {

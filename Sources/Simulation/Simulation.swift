@@ -108,6 +108,7 @@ package final class Simulation {
         cluster.shares?.awaitSetUp()
         if options.runsApplications { cluster.applications = ApplicationWorkload(options, cluster: cluster) }
         if options.liveness.isEnabled { return gaps = LivenessScenario(cluster: cluster, plan: plan, options: options).run() }
+        if options.history.isEnabled { return HistoryScenario(steps).run() }
         steps.carryOutFaults()
         guard !hasOperatorFaults || cluster.topics != nil, world.failure == nil else { return }
         plan.begin()

@@ -37,6 +37,7 @@ package struct SimulationOptions: Sendable {
     /// Brokers and Kafka clients authenticate by SASL, there is an authorizer, and ACLs change during the run.
     package var isSecured: Bool = false
     package var liveness = LivenessOptions()
+    package var history: HistoryOptions
     package var usesSchemas = false
     /// Applications use the ledger's topics through the product's own client.
     var runsApplications: Bool = false
@@ -49,6 +50,7 @@ package struct SimulationOptions: Sendable {
     package init(seed: UInt64) {
         var chance = SeededGenerator(seed: seed ^ 0x0B71_0115)
         voters = [1, 3, 3, 3, 5, 5, 7].randomElement(using: &chance)!
+        history = HistoryOptions.drawn(seed: seed)
         brokers = voters + (chance.once(in: 3) ? 1 : 0)
         network = NetworkOptions()
         let latency = [100, 500, 2000, 10_000].randomElement(using: &chance)! as Int64
@@ -138,7 +140,7 @@ package struct SimulationOptions: Sendable {
             + (isSecured ? ", secured" : "") + (usesSchemas ? ", schemas" : "") + (runsApplications ? ", applications" : "")
             + ", topics \(workload.topics.specs), actions \(workload.topics.actions.map(\.rawValue))"
             + (workload.shares.isEnabled ? ", \(workload.shares)" : "")
-            + liveness.descriptionIfEnabled + tieringDescription
+            + liveness.descriptionIfEnabled + history.descriptionIfEnabled + tieringDescription
     }
 
     private var tieringDescription: String { store.isEnabled ? ", \(store), \(tiering)" : "" }

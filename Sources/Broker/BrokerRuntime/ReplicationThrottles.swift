@@ -15,6 +15,7 @@ package final class ReplicationThrottles: Sendable {
 package final class ByteRate: Sendable {
     private let perSecond = Atomic<Int64>(.max)
     private let freeAt = Mutex(Instant(nanoseconds: 0))
+    private let chargedBytes: Atomic<Int64> = Atomic(0)
     /// However much went.
     private static let waitMaxMs: Int64 = 10_000
 
@@ -35,7 +36,11 @@ package final class ByteRate: Sendable {
         return rate == 0 ? Self.waitMaxMs : min(Self.waitMaxMs, Int64(byteCount) * 1000 / rate)
     }
 
+    /// The bytes charged since the previous call.
+    package func takeChargedBytes() -> Int64 { chargedBytes.exchange(0, ordering: .relaxed) }
+
     package func charge(_ byteCount: Int, at now: Instant) {
+        if isLimited { chargedBytes.wrappingAdd(Int64(byteCount), ordering: .relaxed) }
         let ms = delayMs(for: byteCount)
         if ms == 0 { return }
         freeAt.withLock { $0 = min(max($0, now).adding(milliseconds: ms), now.adding(milliseconds: Self.waitMaxMs)) }

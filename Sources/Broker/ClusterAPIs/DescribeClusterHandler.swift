@@ -47,6 +47,7 @@ final class DescribeClusterHandler: APIHandler {
                 .map {
                     .init(code: $0.code, message: $0.message, remedy: $0.remedy)
                 }
+            response.nodesInMaintenance = loop.topology.image.nodes.nodes(marked: .maintenance).map(\.value)
             let config = loop.broker.config
             response.ignoredConfigs = config.ignoredConfigs.entries(
                 in: loop.topology.image, of: config.nodeID

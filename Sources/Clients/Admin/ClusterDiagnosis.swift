@@ -14,6 +14,7 @@ package struct ClusterDiagnosis {
         package var fenced: [Int32] = []
         /// Nodes that have responded to the survey, although they may be fenced.
         package var running: Set<Int32> = []
+        package var inMaintenance: Set<Int32> = []
         /// From all responding brokers, with duplicates.
         package var faults: [DescribeClusterResponse.Fault] = []
         /// Unfenced brokers that did not respond, with the reason.
@@ -166,8 +167,12 @@ package struct ClusterDiagnosis {
         }
     }
 
-    /// What to do about a fenced or silent node. Nil if nothing suggests that it is running.
+    /// What to do about a fenced or silent node. Nil if it seems to have stopped unexpectedly.
     private func remedy(forRunning id: Int32) -> String? {
+        if facts.inMaintenance.contains(id) {
+            return
+                "It is in maintenance. When the work is done, start it and run 'needletail cluster maintenance end \(id)'."
+        }
         let check = "Check its disk, its connections to the voters' controller listeners, and its log."
         if facts.running.contains(id) { return "It is running. " + check }
         guard faultyNodes.contains(id) else { return nil }

@@ -29,8 +29,12 @@ package struct StopCheck {
         let faulty = facts.faults.filter { !$0.isRecovering && $0.cause != "clock" }.map(\.nodeId)
         let silent = facts.quorum.map(Self.silenceMs)?.filter { $1 > Self.silentMaxMs } ?? [:]
         unhealthy = Set(facts.brokers).subtracting(facts.running)
-            .union(facts.fenced + faulty).union(facts.unreachable.keys).union(silent.keys)
+            .union(facts.fenced + faulty).union(facts.unreachable.keys).union(silent.keys).union(
+                facts.inMaintenance)
     }
+
+    /// These may stop at any time.
+    package var inMaintenance: Set<Int32> { facts.inMaintenance }
 
     /// Reads the quorum until each member has either responded again or fallen silent. Nothing else shows that a
     /// controller-only node, or a broker behind a shared address, has stopped a moment ago.
@@ -137,7 +141,7 @@ package struct StopCheck {
                     remedy: "Stop fewer nodes, add voters, or accept the outage.")
                 : Finding(
                     code: "quorum_at_risk", message: message,
-                    remedy: Self.waiting(for: others.subtracting(left)))
+                    remedy: waiting(for: others.subtracting(left)))
         ]
     }
 
@@ -179,15 +183,20 @@ package struct StopCheck {
                 "Without \(Self.named(ids)), \(count) would be below min.insync.replicas: \(Self.examples(names))."
             return names.isEmpty ? [] : [Finding(code: code, message: message, remedy: remedy)]
         }
-        return finding("min_isr_at_risk", atRisk, Self.waiting(for: awaited))
+        return finding("min_isr_at_risk", atRisk, waiting(for: awaited))
             + finding(
                 "too_few_replicas", acceptsUnavoidable ? [] : unavoidable,
                 "Stop fewer brokers, raise the replication factor, or accept the outage.")
             + Self.obstacles(hidden: hidden)
     }
 
-    private static func waiting(for ids: Set<Int32>) -> String {
-        "Wait for \(named(ids)) to be healthy and in sync. 'needletail cluster status' says what is wrong."
+    private func waiting(for ids: Set<Int32>) -> String {
+        if let id = ids.intersection(inMaintenance).min() {
+            return
+                "Node \(id) is in maintenance. Finish that first, with 'needletail cluster maintenance end \(id)'."
+        }
+        return
+            "Wait for \(Self.named(ids)) to be healthy and in sync. 'needletail cluster status' says what is wrong."
     }
 
     package static func named(_ ids: Set<Int32>) -> String {

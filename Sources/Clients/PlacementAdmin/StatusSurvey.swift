@@ -43,6 +43,7 @@ package struct StatusSurvey {
         (facts.running, facts.faults) = (
             Set(health.keys), health.keys.sorted().flatMap { health[$0]!.faults }
         )
+        facts.inMaintenance = Set(health.values.flatMap(\.nodesInMaintenance))
         facts.featureProblems = health.mapValues(\.featureProblems)
         facts.ignoredConfigs = health.mapValues(\.ignoredConfigs)
         facts.unresolvedTails = health.mapValues(\.unresolvedTails)

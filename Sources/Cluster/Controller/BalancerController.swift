@@ -5,6 +5,7 @@ import Vocabulary
 /// Decides the balancer's commands. A move and its reassignment begin in one transaction.
 struct BalancerController {
     let controller: Controller
+    let now: Timestamp
 
     private var image: ClusterImage { controller.image }
     private var state: BalancerState { image.balancer }
@@ -45,7 +46,7 @@ struct BalancerController {
         }
         var draft = Draft(image)
         var rules = Controller.RulesByTopic(controller.configs, restartedUnclean: nil)
-        var next = step.state
+        var (next, actions) = (step.state, [(code: String, reason: String)]())
         // The cluster may have changed since the plan. What no longer applies is skipped, and left to the next plan.
         for move in step.finished { try? controller.elect(move.partition, false, &rules, in: &draft) }
         for move in step.reverted {
@@ -55,7 +56,16 @@ struct BalancerController {
                 next.moves.append(move)
                 continue
             }
-            reassign(move.partition, current, to: current.withoutUnfilledReplicas, &rules, in: &draft)
+            let target = current.withoutUnfilledReplicas
+            // The old order keeps the preferred leader.
+            reassign(
+                move.partition, current, to: Set(target) == Set(move.from) ? move.from : target, &rules,
+                in: &draft)
+            let reason: String =
+                image.isNeedlessRepair(move, current)
+                ? "the lost broker has returned and caught up"
+                : "a new replica cannot be filled, because of a stopped or demoted broker, a lost bucket, or a full or failed log directory"
+            actions.append(("moves_cancelled", reason))
         }
         for move in step.started {
             guard let current = draft.image.partition(move.partition), mayStart(move, current) else {
@@ -63,8 +73,19 @@ struct BalancerController {
             }
             reassign(move.partition, current, to: move.to, &rules, in: &draft)
             next.moves.append(move)
+            if move.task == .automatic { actions.append(("moves_started", "to \(move.goal.purpose)")) }
         }
-        return [state.record { $0 = next }] + draft.records
+        return [state.record { $0 = next }] + draft.records + records(of: actions)
+    }
+
+    /// - Parameter actions: one for each partition.
+    private func records(of actions: [(code: String, reason: String)]) -> [MetadataRecord] {
+        guard image.metadataVersion >= .nodeStates else { return [] }
+        var reasons: Set<String> = []
+        return actions.filter { reasons.insert($0.reason).inserted }.map { code, reason in
+            let count = Int32(actions.count { $0.reason == reason })
+            return .nodes(.acted(AutomaticAction(code, partitions: count, reason: reason, at: now)))
+        }
     }
 
     /// Unlike a manual assignment, a move may keep an unregistered broker, when there is no replacement for it yet.
@@ -77,7 +98,7 @@ struct BalancerController {
             if image.reuploadHolder(of: key, removedBy: move.to) != nil { return false }
         }
         return move.to.allSatisfy { id in
-            current.replicas.contains(id) || image.brokers[id].map(controller.isCordoned) == false
+            current.replicas.contains(id) || image.brokers[id].map(image.isCordoned) == false
         }
     }
 

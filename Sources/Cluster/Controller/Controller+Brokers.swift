@@ -96,8 +96,8 @@ extension Controller {
         return MetadataDecision(records: draft.records, reply: .done, isAtomic: false)
     }
 
-    func unregisterBroker(_ id: BrokerID) throws(MetadataError) -> MetadataDecision {
-        let leftovers = image.node(id).map(NodeRetirement(image: image).retire) ?? []
+    func unregisterBroker(_ id: BrokerID, at now: Timestamp) throws(MetadataError) -> MetadataDecision {
+        let leftovers = image.node(id).map { NodeRetirement(image: image).retire($0, at: now) } ?? []
         if image.controllers[id] != nil { return MetadataDecision(records: leftovers + [.controllerUnregistered(id)], reply: .done) }
         guard let old = image.brokers[id] else {
             throw MetadataError(.brokerIdNotRegistered, "Broker ID \(id) is not currently registered")

@@ -28,6 +28,7 @@ extension Controller {
         }
         let registration = BrokerRegistration(
             id: new.id, epoch: try nextEpoch(of: new), incarnation: new.incarnation, endpoints: [],
+            rack: image.metadataVersion >= .nodeStates ? new.rack : nil,
             directories: new.directories.sorted(), features: new.features.sorted { $0.name < $1.name },
             isFenced: false)
         let replaced = image.brokers[new.id].map {

@@ -50,7 +50,8 @@ extension Controller {
             !broker.fullDirectories.contains(directory)
         else { return .impaired }
         guard let demotion = image.demotions[id], demotion.coversLeaders(in: directory) else {
-            return broker.isStrained(directory) ? .usable : .healthy
+            return broker.isStrained(directory) || image.state(ofNode: id) == .maintenance
+                ? .usable : .healthy
         }
         return demotion.impairsService && !demotion.isRecovering ? .impaired : .usable
     }

@@ -83,7 +83,7 @@ extension Controller {
         subscript(id: TopicID) -> ElectionRules {
             mutating get {
                 if let rules = known[id] { return rules }
-                let (brokers, demotions) = (image.brokers, image.demotions)
+                let (brokers, demotions, inMaintenance) = (image.brokers, image.demotions, image.nodes.nodes(marked: .maintenance))
                 let name = image.topics[id]?.name ?? ""
                 let values = image.config(.topic(name))
                 let mayBeUnclean = TopicName.inheritsUncleanElection(name) || values["unclean.leader.election.enable"] != nil
@@ -92,7 +92,7 @@ extension Controller {
                     isLive: { brokers[$0]?.holdsReplicas(in: $1) == true },
                     isWell: {
                         brokers[$0]?.holdsReplicas(in: $1) == true && brokers[$0]?.isStrained($1) == false
-                            && demotions[$0]?.coversLeaders(in: $1) != true
+                            && demotions[$0]?.coversLeaders(in: $1) != true && !inMaintenance.contains($0)
                     },
                     canStay: { brokers[$0].map { !$0.isFenced } == true && brokers[$0]?.has($1) == true },
                     inSyncMin: Int(settings.minInSyncReplicas),

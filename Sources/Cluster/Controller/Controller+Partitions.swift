@@ -1,5 +1,4 @@
 import Configuration
-import CoreProperties
 import HashTreeCollections
 import Metadata
 import Vocabulary
@@ -68,7 +67,7 @@ extension Controller {
         guard let assignments = request.assignments else {
             var chance = self.chance
             var placement = ReplicaPlacement(
-                brokers: placeableBrokers, demoted: Set(image.demotions.keys), existing: existing, chance: chance.split())
+                brokers: placeableBrokers, demoted: avoidedBrokers, existing: existing, chance: chance.split())
             return try placement.place(partitions: more, replicas: factor)
         }
         if assignments.count != more {
@@ -121,17 +120,13 @@ extension Controller {
     }
 
     /// Those that may get new replicas (KIP-1066).
-    var placeableBrokers: [BrokerRegistration] { image.brokersByID.filter { !isCordoned($0) } }
+    var placeableBrokers: [BrokerRegistration] { image.brokersByID.filter { !image.isDraining($0) } }
 
-    /// None of its directories is to get new replicas. Their names the broker alone knows: here they are counted.
-    func isCordoned(_ broker: BrokerRegistration) -> Bool {
-        guard let value = image.config(.broker(broker.id))[LogProperties.cordonedLogDirs.name] else { return broker.features.contains(.staticCordon) }
-        let cordoned = ConfigDefinition.list(value)
-        return cordoned.contains("*") || !cordoned.isEmpty && cordoned.count >= broker.directories.count
-    }
+    /// Those that get a new replica only where the count or the racks require it.
+    var avoidedBrokers: Set<BrokerID> { Set(image.demotions.keys).union(image.nodes.nodes(marked: .maintenance)) }
 
     func checkCordon(_ id: BrokerID) throws(MetadataError) {
-        guard let broker = image.brokers[id], isCordoned(broker) else { return }
+        guard let broker = image.brokers[id], image.isCordoned(broker) else { return }
         throw MetadataError(
             .invalidReplicaAssignment,
             "The manual partition assignment includes broker \(id), but all its log directories are cordoned.")

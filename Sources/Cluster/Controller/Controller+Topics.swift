@@ -153,7 +153,7 @@ extension Controller {
             topic.replicationFactor == -1
             ? configs[NodeProperties.defaultReplicationFactor] : Int(topic.replicationFactor)
         try limitPartitions(count)
-        var placement = ReplicaPlacement(brokers: placeableBrokers, demoted: Set(image.demotions.keys), chance: chance)
+        var placement = ReplicaPlacement(brokers: placeableBrokers, demoted: avoidedBrokers, chance: chance)
         return try placement.place(partitions: count, replicas: factor)
     }
 

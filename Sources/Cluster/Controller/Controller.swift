@@ -105,7 +105,7 @@ package struct Controller: Sendable {
             case .fenceBroker(let id, let epoch): try fenceBroker(id, epoch)
             case .unfenceBroker(let id, let epoch): try unfenceBroker(id, epoch)
             case .startBrokerShutdown(let id, let epoch): try startBrokerShutdown(id, epoch)
-            case .unregisterBroker(let id): try unregisterBroker(id)
+            case .unregisterBroker(let id): try unregisterBroker(id, at: now)
             case .failDirectories(let id, let epoch, let directories):
                 try failDirectories(id, epoch, directories)
             case .strainDirectories(let id, let epoch, let full, let strained):
@@ -122,7 +122,8 @@ package struct Controller: Sendable {
             case .recordStorageEpoch(let id, let epoch, let directories): try recordStorageEpoch(id, epoch, directories, epoch)
             case .advanceStorageEpoch(let id, let epoch, let directories, let next): try recordStorageEpoch(id, epoch, directories, next)
             case .security(let command): try SecurityController(configs: configs).decide(command, at: now)
-            case .balancer(let command): MetadataDecision(records: try BalancerController(controller: self).decide(command), reply: .done)
+            case .balancer(let command): MetadataDecision(records: try BalancerController(controller: self, now: now).decide(command), reply: .done)
+            case .nodes(let command): MetadataDecision(records: try NodeController(self, at: now).decide(command), reply: .done)
             case .remote(let command): MetadataDecision(records: try RemoteController(controller: self).decide(command, at: now), reply: .done)
             }
         if decision.isAtomic, decision.records.count > Self.recordsPerBatchMax {

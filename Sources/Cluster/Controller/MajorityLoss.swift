@@ -31,6 +31,9 @@ package struct MajorityLoss {
                 lost.contains(controller.id)
                     ? .controllerUnregistered(controller.id) : .fencing(controller: controller))
         }
+        // The operator chooses the voters again, and a replacement for a lost node inherits nothing.
+        image.apply(.nodes(.votersWanted(0)))
+        for id in lost { image.apply(.nodes(.marked(id, nil))) }
         image.apply(
             .producerIDsAllocated(to: .none, epoch: -1, next: old.nextProducerID + Self.producerIDMargin))
         for topic in old.topicsByName {

@@ -9,10 +9,13 @@ struct NodeRetirement {
     let image: ClusterImage
 
     /// The records that go with a node's unregistration.
-    func retire(_ node: BrokerRegistration) -> [MetadataRecord] {
+    func retire(_ node: BrokerRegistration, at now: Timestamp) -> [MetadataRecord] {
         let resource = ConfigResource.broker(node.id)
+        let mark: [MetadataRecord] =
+            image.metadataVersion >= .nodeStates
+            ? [.nodes(.marked(node.id, NodeMark(.retired, since: now)))] : []
         return image.config(resource).keys.sorted().map { .configRemoved(resource, name: $0) }
-            + noteDirectories(of: node) + leaveReuploads(node.id)
+            + noteDirectories(of: node) + leaveReuploads(node.id) + mark
     }
 
     /// Gives up the records that only this node has.

@@ -5,7 +5,7 @@ import Vocabulary
 struct ElectionRules {
     /// Whether the replica at this broker, in this directory, can lead and be in sync.
     var isLive: (BrokerID, UUID128) -> Bool
-    /// And its disk has room and is quick.
+    /// And its disk has room and is fast, and its broker is neither demoted nor in maintenance.
     var isWell: (BrokerID, UUID128) -> Bool
     /// Whether a leader there can go on: one in controlled shutdown can, until another takes over.
     var canStay: (BrokerID, UUID128) -> Bool

@@ -18,7 +18,7 @@ struct RestoreController {
         try image.checkRestore(from: history)
         var draft = Draft(image)
         var placement = ReplicaPlacement(
-            brokers: controller.placeableBrokers, demoted: Set(image.demotions.keys),
+            brokers: controller.placeableBrokers, demoted: controller.avoidedBrokers,
             chance: controller.chance)
         for record in records { try add(record, to: &draft, &placement) }
         var schedule = draft.image.remote.schedule

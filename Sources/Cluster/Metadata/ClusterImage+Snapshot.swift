@@ -36,7 +36,7 @@ extension ClusterImage {
             records.append(.producerIDsAllocated(to: .none, epoch: -1, next: nextProducerID))
         }
         if balancer.version > 0 { records.append(.balancerSet(balancer)) }
-        return records + securitySnapshotRecords + remote.snapshotRecords
+        return records + nodes.snapshotRecords + securitySnapshotRecords + remote.snapshotRecords
     }
 
     /// The image a snapshot describes.

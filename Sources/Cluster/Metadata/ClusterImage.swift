@@ -53,6 +53,8 @@ package struct ClusterImage: Sendable, Equatable {
     package private(set) var remote: RemoteImage = RemoteImage()
     /// Empty below `MetadataVersion.balancing`.
     package private(set) var balancer: BalancerState = BalancerState()
+    /// Empty below `MetadataVersion.nodeStates`.
+    package private(set) var nodes: NodeTable = NodeTable()
     /// Of the last transaction applied; -1 before any.
     package private(set) var lastOffset: Offset = -1
 
@@ -67,7 +69,7 @@ package struct ClusterImage: Sendable, Equatable {
             a.nextProducerID == b.nextProducerID, a.nextBrokerEpoch == b.nextBrokerEpoch, a.history == b.history,
             a.storageEpochs == b.storageEpochs, a.acls == b.acls, a.clientQuotas == b.clientQuotas,
             a.credentials == b.credentials, a.controllers == b.controllers, a.demotions == b.demotions,
-            a.remote == b.remote, a.balancer == b.balancer, a.telemetrySubscriptions == b.telemetrySubscriptions, a.lastOffset == b.lastOffset
+            a.remote == b.remote, a.balancer == b.balancer, a.nodes == b.nodes, a.telemetrySubscriptions == b.telemetrySubscriptions, a.lastOffset == b.lastOffset
         else { return false }
         return true
     }
@@ -138,7 +140,7 @@ package struct ClusterImage: Sendable, Equatable {
             features[name] = level == 0 ? nil : level
             if !mayMergeEquivalentNames { configSpellings = ConfigSpellings() }
         case .brokerRegistered(let registration):
-            endDemotion(ifRestarted: registration)
+            forgetProcess(ifReplacedBy: registration)
             brokers[registration.id] = registration
             nextBrokerEpoch = max(nextBrokerEpoch, registration.epoch + 1)
         case .brokerFenced(let id, let epoch): change(id, epoch) { $0.isFenced = true }
@@ -152,7 +154,7 @@ package struct ClusterImage: Sendable, Equatable {
             change(id, epoch) { _ in }
             (brokers[id], demotions[id]) = (nil, nil)
         case .controllerRegistered(let registration):
-            endDemotion(ifRestarted: registration)
+            forgetProcess(ifReplacedBy: registration)
             controllers[registration.id] = registration
             nextBrokerEpoch = max(nextBrokerEpoch, registration.epoch + 1)
         case .controllerUnregistered(let id): (controllers[id], demotions[id]) = (nil, nil)
@@ -164,6 +166,7 @@ package struct ClusterImage: Sendable, Equatable {
         case .storageEpochSet(let directory, let epoch): storageEpochs[directory] = epoch
         case .storageEpochRemoved(let directory): storageEpochs[directory] = nil
         case .balancerSet(let state): balancer = state
+        case .nodes(let record): nodes.apply(record)
         case .partitionCreated(let key, let state): addPartition(key, state)
         case .partitionChanged(let key, let change): partitions.apply(change, to: key)
         case .configSet(let resource, let name, let value):
@@ -195,8 +198,10 @@ package struct ClusterImage: Sendable, Equatable {
         }
     }
 
-    private mutating func endDemotion(ifRestarted new: BrokerRegistration) {
-        if node(new.id)?.incarnation != new.incarnation { demotions[new.id] = nil }
+    private mutating func forgetProcess(ifReplacedBy new: BrokerRegistration) {
+        guard node(new.id)?.incarnation != new.incarnation else { return }
+        demotions[new.id] = nil
+        nodes.processStarted(new.id)
     }
 
     private mutating func change(_ id: BrokerID, _ epoch: Int64, _ body: (inout BrokerRegistration) -> Void) {

@@ -74,6 +74,7 @@ extension MetadataCommand {
         case .security(let command): command.encode(to: &out)
         case .remote(let command): command.encode(to: &out)
         case .balancer(let command): command.encode(to: &out)
+        case .nodes(let command): command.encode(to: &out)
         }
         return out.bytes
     }
@@ -114,6 +115,7 @@ extension MetadataCommand {
         case remote = 25
         case balancer = 26
         case advanceStorageEpoch = 27
+        case nodes = 28
     }
 
     private var type: CommandType {
@@ -144,6 +146,7 @@ extension MetadataCommand {
         case .security: .security
         case .remote: .remote
         case .balancer: .balancer
+        case .nodes: .nodes
         }
     }
 
@@ -217,6 +220,7 @@ extension MetadataCommand {
         case .security: .security(try SecurityCommand(from: &input))
         case .remote: .remote(try RemoteCommand(from: &input))
         case .balancer: .balancer(try BalancerCommand(from: &input))
+        case .nodes: .nodes(try NodeCommand(from: &input))
         }
     }
 }

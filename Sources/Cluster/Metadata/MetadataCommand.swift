@@ -52,6 +52,9 @@ package enum MetadataCommand: Sendable {
 
     // From `MetadataVersion.balancing` on.
     indirect case balancer(BalancerCommand)
+
+    // From `MetadataVersion.nodeStates` on.
+    indirect case nodes(NodeCommand)
 }
 
 package struct FeatureUpdate: Sendable {

@@ -76,6 +76,7 @@ extension MetadataRecord {
         case .delegationTokenDeleted(let id): out.put(id)
         case .remote(let record): record.encode(to: &out)
         case .balancerSet(let state): state.encode(to: &out)
+        case .nodes(let record): record.encode(to: &out)
         case .storageEpochRemoved(let directory): out.put(directory)
         }
         return out.bytes
@@ -124,6 +125,7 @@ extension MetadataRecord {
         case remote = 31
         case balancerSet = 32
         case storageEpochRemoved = 33
+        case nodes = 34
     }
 
     private var type: RecordType {
@@ -160,6 +162,7 @@ extension MetadataRecord {
         case .demotionSet: .demotionSet
         case .remote: .remote
         case .balancerSet: .balancerSet
+        case .nodes: .nodes
         case .storageEpochRemoved: .storageEpochRemoved
         }
     }
@@ -217,6 +220,7 @@ extension MetadataRecord {
         case .demotionSet: .demotionSet(try input.broker(), try input.optional(Demotion.init(from:)))
         case .remote: .remote(try RemoteRecord(from: &input))
         case .balancerSet: .balancerSet(try BalancerState(from: &input))
+        case .nodes: .nodes(try NodeRecord(from: &input))
         case .storageEpochRemoved: .storageEpochRemoved(directory: try input.uuid())
         }
     }

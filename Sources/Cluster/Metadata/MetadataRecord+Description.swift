@@ -23,7 +23,7 @@ extension MetadataRecord {
             .brokerEpochsIssued, .topicCreated, .topicDeleted, .partitionCreated, .partitionChanged,
             .configRemoved, .producerIDsAllocated, .historyStarted, .storageEpochSet, .scramCredentialDeleted,
             .scramBootstrapEnded, .delegationTokenSet, .delegationTokenDeleted, .controllerRegistered,
-            .controllerUnregistered, .demotionSet, .remote, .balancerSet, .storageEpochRemoved:
+            .controllerUnregistered, .demotionSet, .remote, .balancerSet, .storageEpochRemoved, .nodes:
             return "\(self)".replacing("NeedletailMetadata.", with: "Metadata.")
         }
     }

@@ -65,4 +65,7 @@ package enum MetadataRecord: Hashable, Sendable {
     // From `MetadataVersion.balancing` on.
     indirect case balancerSet(BalancerState)
     case storageEpochRemoved(directory: UUID128)
+
+    // From `MetadataVersion.nodeStates` on.
+    indirect case nodes(NodeRecord)
 }

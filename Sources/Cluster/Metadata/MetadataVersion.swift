@@ -38,8 +38,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case cachingReports = 16
     /// A log directory can be clean although its caching markers list partitions.
     case lostCacheLists = 17
+    /// The nodes' life cycle, the automatic replacement of voters, and the list of automatic actions.
+    case nodeStates = 18
 
-    package static let latest: MetadataVersion = .lostCacheLists
+    package static let latest: MetadataVersion = .nodeStates
     package static let feature: String = "metadata.version"
 
     /// A reset of the bucket records a `Reupload` for each replicated partition.

@@ -193,12 +193,24 @@ package final class Membership {
     private func correctVoter() {
         guard !isCorrecting else { return }
         do throws(DiskError) {
-            guard let change = try correction.nextChange(replica) else { return }
+            guard let request = try correction.nextChange(replica).map(PeerQuestion.quorum) ?? voterOffer else { return }
             isCorrecting = true
-            questions.ask(.quorum(change), for: .membership(.correction))
+            questions.ask(request, for: .membership(.correction))
         } catch {
             if !error.isResourceShortage { replica.fail("\(error)") }
         }
+    }
+
+    /// Tells the controller that this observer could replace a voter.
+    private var voterOffer: PeerQuestion? {
+        guard replica.settings.mayVote, replica.voters.voter(config.nodeID) == nil,
+            let endpoint = replica.settings.endpoint, endpoint.port > 0
+        else { return nil }
+        let (image, offer) = (state.metadata.committed, VoterOffer(host: endpoint.host, port: UInt16(clamping: endpoint.port)))
+        guard image.metadataVersion >= .nodeStates, image.nodes.offers[config.nodeID] != offer,
+            let epoch = image.node(config.nodeID)?.epoch
+        else { return nil }
+        return .metadata(.nodes(.offerVote(config.nodeID, epoch: epoch, offer)))
     }
 
     // MARK: - Going out

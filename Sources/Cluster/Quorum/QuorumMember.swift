@@ -79,6 +79,7 @@ package final class QuorumMember {
         links.dialWhatIsDue()
         questions.expire()
         health.advance()
+        leadership.context.observeAbsences()
         leadership.serving?.advance(session: membership.session)
         lookForLostBrokers()
         membership.advance()

@@ -92,6 +92,8 @@ package enum MessageCatalog {
         DescribeLoadRequest.self,
         DescribeBalanceRequest.self,
         AlterBalanceRequest.self,
+        DescribeNodesRequest.self,
+        AlterMaintenanceRequest.self,
     ]
 
     package static let responses: [any VersionedMessage.Type] = [
@@ -181,6 +183,8 @@ package enum MessageCatalog {
         DescribeLoadResponse.self,
         DescribeBalanceResponse.self,
         AlterBalanceResponse.self,
+        DescribeNodesResponse.self,
+        AlterMaintenanceResponse.self,
     ]
 
     package static let records: [any VersionedMessage.Type] = [

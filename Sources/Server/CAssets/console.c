@@ -79,6 +79,9 @@ static const unsigned char pages_queues_js[] = {
 static const unsigned char pages_groups_js[] = {
 #embed "console/pages/groups.js"
 };
+static const unsigned char pages_healing_js[] = {
+#embed "console/pages/healing.js"
+};
 static const unsigned char pages_login_js[] = {
 #embed "console/pages/login.js"
 };
@@ -182,6 +185,7 @@ static const nt_asset assets[] = {
     ASSET("pages/groups.js", pages_groups_js),
     ASSET("pages/queue-dialogs.js", pages_queue_dialogs_js),
     ASSET("pages/queues.js", pages_queues_js),
+    ASSET("pages/healing.js", pages_healing_js),
     ASSET("pages/login.js", pages_login_js),
     ASSET("pages/operations.js", pages_operations_js),
     ASSET("pages/overview.js", pages_overview_js),

@@ -81,7 +81,7 @@ extension SimulationOptions {
 
     private func applies(_ action: OperatorAction) -> Bool {
         switch action {
-        case .status, .canStop, .deleteProtected: true
+        case .status, .canStop, .deleteProtected, .maintenance: true
         // These count only if they move a replica.
         case .drain:
             brokerRoleCount

@@ -124,10 +124,15 @@ enum SimulatedBroker {
         config.nodeID = BrokerID(Int32(node.number))
         config.endpoints = [.init(listener: "PLAINTEXT", host: address(node.number), port: Int32(kafkaPort))]
         if options.workload.kafka.isBalanced { config.requestForwarding = .always }
-        config.quorum.mayVote = node.number <= options.voters
+        config.quorum.mayVote = node.number <= options.voters || options.history.isEnabled
         config.quorum.hasBrokerRole = !(options.hasSeparateControllers && config.quorum.mayVote)
         if config.isControllerOnly { config.endpoints = [] }
-        config.hasMetadataOnlyDirectory = options.liveness.hasMetadataDisk && !config.isControllerOnly
+        config.hasMetadataOnlyDirectory = (options.liveness.hasMetadataDisk || options.history.isEnabled) && !config.isControllerOnly
+        if options.history.isEnabled {
+            let limit: (String) -> Int64 = { options.properties[$0].flatMap { Int64($0) } ?? 0 }
+            (config.diskMinFreeBytes, config.diskThrottleFreeBytes) = (limit("log.dir.min.free.bytes"), limit("log.dir.throttle.free.bytes"))
+            config.rack = options.history.rack(of: node.number)
+        }
         config.quorum.endpoint = .init(
             listener: "CONTROLLER", host: address(node.number), port: Int32(quorumPort))
         config.quorum.places = (1...options.voters).filter { $0 != node.number }.map {
@@ -168,6 +173,7 @@ enum SimulatedBroker {
                 ports: [.init(number: kafkaPort, listener: "PLAINTEXT", loops: dataLoops)]),
             hasLeft: { broker.quorum.hasLeft },
             hasLostDisk: { broker.disks.contains { $0.standing == .offline } })
+        booted.hasHandedOver = { broker.quorum.hasHandedOver }
         booted.isCatchingUp = { broker.quorum.isCatchingUp }
         booted.shareStateBytes = { Int(features[QueuesFeature.self].metrics.memory.bytes) }
         booted.closedLogCount = { broker.metrics.control.closedLogs }

@@ -70,6 +70,7 @@ package struct BootedBroker {
     package var hasLostDisk: () -> Bool = { false }
     /// Whether its metadata log has yet to catch up with a leader's.
     var isCatchingUp: () -> Bool = { false }
+    var hasHandedOver: () -> Bool = { true }
     var closedLogCount: () -> Int = { 0 }
     var shareStateBytes: () -> Int = { 0 }
     var committedRecordsTruncated: () -> UInt64 = { 0 }

@@ -76,6 +76,7 @@ package final class SimulatedNode {
     /// Changes when `topology` does, which is expensive to copy.
     var topologyVersion: UInt64? { hasOldHistory ? nil : booted?.topology?.currentVersion }
     var isCatchingUp: Bool { booted?.isCatchingUp() ?? true }
+    var hasHandedOver: Bool { booted?.hasHandedOver() ?? true }
     var closedLogCount: Int { booted?.closedLogCount() ?? 0 }
     var shareStateBytes: Int { booted?.shareStateBytes() ?? 0 }
     var committedRecordsTruncated: UInt64 { booted?.committedRecordsTruncated() ?? 0 }

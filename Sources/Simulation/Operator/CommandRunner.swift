@@ -65,6 +65,7 @@ final class CommandRunner {
         case .drain, .rebalance: return moves.move(isDrain: command == .drain)
         case .status: checkStatus()
         case .canStop: return guards.checkStop()
+        case .maintenance: return guards.changeMaintenance()
         case .deleteProtected: return guards.deleteProtectedTopic(replicas: options.replicas)
         case .recreate: return recreate()
         case .restoreTopic: return backups.restoreTopic()

@@ -9,7 +9,7 @@ import Partitions
 import PlacementAdmin
 import Vocabulary
 
-/// `cluster can-stop`, and attempts to delete a protected topic.
+/// `cluster can-stop`, `cluster maintenance`, and attempts to delete a protected topic.
 final class GuardCommands {
     private static let topic: String = "protected"
     private static let protection: String = TopicProperties.deletionProtection.name
@@ -62,6 +62,23 @@ final class GuardCommands {
         return true
     }
 
+    /// Starts or ends one. A maintenance that is not ended expires.
+    /// - Returns: false if the command has failed.
+    func changeMaintenance() -> Bool {
+        let id: BrokerID = cluster.nodes.randomElement(using: &world.workload)!.id
+        let check: NodeMaintenance.Check = world.workload.pick(.strict, .acceptingUnavoidable, .none)
+        let (ends, durationMs) = (world.workload.once(in: 4), Int64(world.random(100...4000)))
+        let done: Void? = CommandSession.run(in: cluster, diesAt: world.anyCommandDeath()) { session in
+            let maintenance = NodeMaintenance(of: id.value, session)
+            if ends {
+                try maintenance.end()
+            } else {
+                _ = try maintenance.start(forMs: durationMs, check: check)
+            }
+        }
+        return done != nil
+    }
+
     // MARK: - Deleting
 
     /// - Returns: false if the topic could not be created yet.
@@ -78,6 +95,12 @@ final class GuardCommands {
 
     /// Call after the faults have healed. The protection lasts until then, because a deletion may arrive late.
     func finish() {
+        // A clock that was ahead may have set the end.
+        for id in cluster.newestImage?.nodes(in: .maintenance) ?? [] {
+            CommandSession.require("a maintenance can end", in: cluster) {
+                try NodeMaintenance(of: id.value, $0).end()
+            }
+        }
         guard let id = checkedTopicID() else { return }
         cluster.require("a topic can be deleted without its protection") {
             _ = CommandSession.run(in: cluster) { session in

@@ -12,6 +12,7 @@ package enum OperatorAction: String, CaseIterable, Sendable {
     case mirror, promote, redrive
     /// `cluster can-stop`, and `topic delete` of a topic with deletion protection.
     case canStop, deleteProtected
+    case maintenance
 
     /// `CommandRunner` performs it, in several requests. `TopicOperator` performs the others.
     var isCommand: Bool {

@@ -118,6 +118,9 @@ package final class LogReader: Sendable {
     /// Of all segments.
     package var byteCount: Int64 { view.withLock { $0.closed?.summary.sizeBytes ?? $0.segments.reduce(0) { $0 + $1.size } } }
 
+    /// 0 if the log has one segment, or is closed.
+    package var largestInactiveSegmentBytes: Int64 { view.withLock { $0.segments.dropLast().reduce(0) { max($0, $1.size) } } }
+
     /// About how many bytes a fetch from `from` could give below `bound`; exact at the log's end, where it matters.
     package func byteCount(from: Offset, bound: Offset) -> Int {
         view.withLock { $0.byteCount(from: from, bound: bound) }

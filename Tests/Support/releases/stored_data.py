@@ -300,6 +300,8 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     write_znodes(cluster, "/stored/in-snapshot")
     if level >= 7 and len(cluster.servers) > 1:
         demote_a_broker(cluster)
+    if level >= 18 and controllers:
+        cluster.tool("cluster", "maintenance", "start", controllers[0], "--force", "--for", "30d")
     if level >= 9:
         write_tiered(cluster)
     for server in cluster.servers:

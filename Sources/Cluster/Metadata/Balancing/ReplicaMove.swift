@@ -5,6 +5,17 @@ package enum BalanceGoal: Int8, Comparable, CaseIterable, Sendable {
     case replicaCount, racks, diskCapacity, topicSpread, bytes, leaderTraffic
 
     package static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
+
+    package var purpose: String {
+        switch self {
+        case .replicaCount: "restore the replica count"
+        case .racks: "spread replicas over racks"
+        case .diskCapacity: "relieve filling disks"
+        case .topicSpread: "spread each topic"
+        case .bytes: "even out bytes"
+        case .leaderTraffic: "even out leaders"
+        }
+    }
 }
 
 /// A change of one partition's brokers, preferred leader or log directories.

@@ -15,6 +15,7 @@ package final class ActiveController: ControllerPart {
     private let commands: MetadataCommands
     private let znodes: ClusterZnodes
     private let tasks: PeriodicTasks
+    private let nodes: NodeSupervisor
     private var isActivated: Bool = false
 
     init(_ context: ControllerContext) {
@@ -25,6 +26,7 @@ package final class ActiveController: ControllerPart {
         brokers = BrokerLiveness(proposer, sessions, znodes)
         voters = VoterChanges(proposer, commands)
         tasks = PeriodicTasks(proposer, commands)
+        nodes = NodeSupervisor(proposer, voters)
     }
 
     var isServing: Bool { isActivated && proposer.isLeading }
@@ -60,6 +62,8 @@ package final class ActiveController: ControllerPart {
         if let session { znodes.publishController(session) }
         znodes.publishVoters()
         tasks.advancePastSilentVoters()
+        // Last, because a change of the quorum flushes, which can end the leadership.
+        nodes.advance()
     }
 
     /// Nothing is due during a leadership transfer. Raft wakes the loop when it ends.
@@ -84,7 +88,7 @@ package final class ActiveController: ControllerPart {
             proposer.respondWhenConfirmed(to: requester, .quorum(.described(voters.describe())))
         case .quorum(.addVoter(let voter)): voters.change(.addVoter(voter), for: requester)
         case .quorum(.updateVoter(let voter)): voters.change(.updateVoter(voter), for: requester)
-        case .quorum(.removeVoter(let key)): voters.change(.removeVoter(key), for: requester)
+        case .quorum(.removeVoter(let key)): voters.remove(key, for: requester)
         case .quorum(.transferLeadership(let id)): voters.requestTransfer(to: id, for: requester)
         case .quorum(.nameObservers(let lines)): znodes.setObservers(lines, for: requester)
         }

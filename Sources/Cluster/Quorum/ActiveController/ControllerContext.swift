@@ -1,4 +1,6 @@
 import BrokerRuntime
+import Consensus
+import Controller
 import Metadata
 import MetadataLog
 import Peers
@@ -21,7 +23,9 @@ final class ControllerContext {
     let replica: LogReplica
     let turn: LoopTurn
     var pacing: Pacing = Pacing()
+    private(set) var absences: NodeAbsences = NodeAbsences()
 
+    private var nextObservation: Instant = Instant(nanoseconds: 0)
     private var responses: Queue<(Asker, PeerAnswer)> = Queue()
     private var lastReadID: UInt64 = 0
 
@@ -32,6 +36,14 @@ final class ControllerContext {
         self.bootstrapUsers = bootstrapUsers
         self.state = state
         self.replica = replica
+    }
+
+    /// Also while this node does not lead.
+    func observeAbsences() {
+        guard turn.now.instant >= nextObservation else { return }
+        nextObservation = turn.now.instant.adding(milliseconds: 250)
+        absences.observe(
+            state.metadata.committed, voters: replica.voters.keys.map(\.id), at: turn.now.instant)
     }
 
     /// - Parameter index: how far the requester's node must apply the log first. By default, as far as this node.

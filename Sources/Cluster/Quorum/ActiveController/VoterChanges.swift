@@ -98,7 +98,24 @@ package final class VoterChanges: ControllerPart {
             let error = MetadataError(.requestTimedOut, Self.busyMessage)
             return proposer.respondWhenConfirmed(to: requester, .metadata(.failure(error)))
         }
+        if state.metadata.configs.healsAutomatically, state.metadata.image.nodes.wantedVoters == 0 {
+            recordWanted(VoterPlan.seats(forVoters: replica.voters.voters.count))
+        }
         change(.removeVoter(voter.key), unregistering: id, for: requester)
+    }
+
+    /// An explicit removal lowers the number of voters, so the controller fills no seat afterwards.
+    func remove(_ key: ReplicaKey, for requester: Asker) {
+        if pendingChange == nil, replica.voters.contains(key) { recordWanted(0) }
+        change(.removeVoter(key), for: requester)
+    }
+
+    /// See `NodeTable.wantedVoters`.
+    func recordWanted(_ count: Int) {
+        let image = state.metadata.image
+        guard image.metadataVersion >= .nodeStates, image.nodes.wantedVoters != count else { return }
+        proposer.beginCommand()
+        proposer.propose(records: [.nodes(.votersWanted(Int32(count)))])
     }
 
     func requestTransfer(to id: BrokerID?, for requester: Asker) {

@@ -63,7 +63,8 @@ package struct BalancePlan: Sendable {
             if layout.changeCount == before { break }
         }
         unmet = goals.flatMap(\.unmet)
-        if scope.lastGoal == .leaderTraffic {
+        let isResting = scope.task == .automatic && model.areLeadersResting && layout.changeCount == 0
+        if scope.lastGoal == .leaderTraffic, !isResting {
             let leaders = LeaderGoal(layout)
             leaders.pursue()
             unmet += leaders.unmet

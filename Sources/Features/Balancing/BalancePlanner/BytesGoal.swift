@@ -97,7 +97,9 @@ final class BytesGoal: Goal {
         var groups: [Int: [Offer]] = [:]
         var unbound: [Offer] = []
         for (replica, run) in zip(layout.nodes[source].replicas, layout.nodes[source].runs)
-        where (run < 0 || run % sample.stride == sample.phase) && layout.mayMove(replica, to: target) {
+        where (run < 0 || run % sample.stride == sample.phase) && layout.mayMove(replica, to: target)
+            && !layout.isResting(replica)
+        {
             let offer = (replica, layout.weight(of: replica), layout.cost(of: replica, to: target))
             let topic = layout.partition(of: replica).topic
             if layout.count(of: topic, on: target) > 0 { groups[topic, default: []].append(offer) }

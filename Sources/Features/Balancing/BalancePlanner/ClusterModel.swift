@@ -9,7 +9,7 @@ package struct ClusterModel: Sendable {
         package let capacity: Int64?
         /// The part of `capacity` that no move may use.
         package var reserve: Int64 = 0
-        /// Includes the replicas that are moving away.
+        /// At the replicas' peak sizes. Includes those that are moving away.
         package var storedBytes: Int64 = 0
         package var isCordoned: Bool = false
 
@@ -51,7 +51,14 @@ package struct ClusterModel: Sendable {
         package var adding: [BrokerID] = []
         package var outOfSync: [BrokerID: Lag] = [:]
         package var bytes: Int64
+        /// The size that it is expected to reach again, if that is more than `bytes`.
+        package var peakBytes: Int64 = 0
+        /// The recent write rate.
         package var bytesPerSecond: Int64 = 0
+        /// The write rate over a longer time, from the replica that has watched it longest.
+        package var mean: (bytesPerSecond: Int64, seconds: Int32)?
+        /// It has just moved, so automatic balancing does not move it to even out bytes.
+        package var isResting: Bool = false
         package var isMoving: Bool = false
         package var hasLeader: Bool = true
         package var isPinned: Bool = false
@@ -62,6 +69,9 @@ package struct ClusterModel: Sendable {
         package init(_ name: TopicPartition, replicas: [BrokerID], bytes: Int64 = 0) {
             (self.name, self.replicas, self.bytes) = (name, replicas, bytes)
         }
+
+        /// What it counts as, for disk limits and for balance.
+        var plannedBytes: Int64 { max(bytes, peakBytes) }
 
         package subscript(directoryOn broker: BrokerID) -> Int {
             get { directories.isEmpty ? 0 : replicas.firstIndex(of: broker).map { directories[$0] } ?? 0 }
@@ -86,6 +96,8 @@ package struct ClusterModel: Sendable {
     package var brokers: [Broker]
     /// Those of a topic are adjacent.
     package var partitions: [Partition]
+    /// Automatic balancing has just evened out the leaders, and does not do so again yet.
+    package var areLeadersResting: Bool = false
 
     package init(brokers: [Broker], partitions: [Partition]) {
         (self.brokers, self.partitions) = (brokers, partitions)

@@ -26,6 +26,10 @@ extension Layout {
             || rackMates(of: replica, on: node) <= rackMates(of: replica, on: source)
     }
 
+    func isResting(_ replica: Int) -> Bool {
+        scope.task == .automatic && model.partitions[replicas[replica].partition].isResting
+    }
+
     /// The directory that would take the replica.
     /// - Parameters:
     ///   - leaving: a replica that leaves the node in exchange.

@@ -70,7 +70,7 @@ final class Layout {
 
     init(_ model: ClusterModel, _ scope: PlanScope) {
         (self.model, self.scope) = (model, scope)
-        let total = model.partitions.reduce(0) { $0 + $1.bytes }
+        let total = model.partitions.reduce(0) { $0 + $1.plannedBytes }
         overhead = max(1 << 20, total / Int64(max(1, model.partitions.count)) / 20)
         largeBytes = max(overhead, total / Int64(max(1, model.brokers.count)) / 200)
         var indices: [BrokerID: Int] = [:]
@@ -90,7 +90,9 @@ final class Layout {
                 if node >= model.brokers.count { indices[id] = node }
                 let disk = nodes[node].disks.lowerBound + partition[directoryOn: id]
                 replicas.append(Replica(partition: partitions.count, originalNode: node, originalDisk: disk))
-                if partition.isMoving, partition.adding.contains(id) { disks[disk].expect(partition.bytes) }
+                if partition.isMoving, partition.adding.contains(id) {
+                    disks[disk].expect(partition.plannedBytes)
+                }
             }
             add(partition, firstReplica: first)
         }
@@ -136,9 +138,9 @@ final class Layout {
                 replicas: (known?.replicas.lowerBound ?? first)..<replicas.count))
         partitions.append(
             Partition(
-                topic: topics.count - 1, replicas: first..<replicas.count, bytes: partition.bytes,
+                topic: topics.count - 1, replicas: first..<replicas.count, bytes: partition.plannedBytes,
                 // A new replica of a tiered partition skips most of what is uploaded.
-                cost: overhead + partition.bytes / (partition.isTiered ? 4 : 1), isMovable: isMovable,
+                cost: overhead + partition.plannedBytes / (partition.isTiered ? 4 : 1), isMovable: isMovable,
                 leader: first))
     }
 

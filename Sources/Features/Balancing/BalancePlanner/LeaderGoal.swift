@@ -18,7 +18,7 @@ final class LeaderGoal: Goal {
 
     init(_ layout: Layout) {
         self.layout = layout
-        rates = layout.model.partitions.map(\.bytesPerSecond)
+        rates = layout.model.partitions.map { $0.mean?.bytesPerSecond ?? $0.bytesPerSecond }
         let perNode = Int64(max(1, rates.count / max(1, layout.nodes.count)))
         overhead = max(100, Self.overheadMin / perNode, rates.reduce(0, +) / Int64(max(1, rates.count)) / 10)
         (loads, counts) = (layout.nodes.map { _ in 0 }, layout.nodes.map { _ in 0 })

@@ -17,6 +17,7 @@ package struct BalanceFindings: Sendable {
         checkSpareSpace(model, policy)
         checkTasks(policy)
         checkBrokers(model)
+        checkStates(policy, voters: voters)
         checkThrottles(model, policy.image)
         checkVoters(voters, policy.image)
     }
@@ -95,6 +96,25 @@ package struct BalanceFindings: Sendable {
         }
     }
 
+    private mutating func checkStates(_ policy: BalancerPolicy, voters: [BrokerID]) {
+        let image = policy.image
+        for id in image.nodes(in: .maintenance) {
+            add(
+                "node_in_maintenance",
+                "Node \(id) is in maintenance, so it keeps its replicas while it is stopped.",
+                "When the work is done, run 'needletail cluster maintenance end \(id)'.")
+        }
+        let hasSuccessor: Bool = image.nodes.offers.keys.contains {
+            !voters.contains($0) && image.state(ofNode: $0) == .active && image.node($0)?.isActive == true
+        }
+        guard policy.mode != "off", !hasSuccessor,
+            let id = image.nodes(in: .lost).first(where: voters.contains)
+        else { return }
+        add(
+            "no_voter_candidate", "Voter \(id) is lost, and no other node can take its vote.",
+            "Start a node that has controller in process.roles, and a controller listener.")
+    }
+
     private mutating func checkThrottles(_ model: ClusterModel, _ image: ClusterImage) {
         // The balancer's own moves need none, and may never end under one.
         let own: Set<TopicPartition> = Set(image.balancer.moves.map(\.partition))
@@ -142,17 +162,6 @@ extension BalanceGoal {
         case .topicSpread: "uneven_topics"
         case .bytes: "uneven_bytes"
         case .leaderTraffic: "uneven_leaders"
-        }
-    }
-
-    package var purpose: String {
-        switch self {
-        case .replicaCount: "restore the replica count"
-        case .racks: "spread replicas over racks"
-        case .diskCapacity: "relieve filling disks"
-        case .topicSpread: "spread each topic"
-        case .bytes: "even out bytes"
-        case .leaderTraffic: "even out leaders"
         }
     }
 }

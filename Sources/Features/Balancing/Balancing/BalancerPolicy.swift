@@ -8,26 +8,33 @@ package import Vocabulary
 package struct BalancerPolicy: Sendable {
     private let configs: EffectiveConfigs
     private let stopped: Set<BrokerID>
-    /// The brokers that have been away for `balancer.broker.timeout.ms`.
+    /// The brokers in the state `lost`.
     package let lost: Set<BrokerID>
     /// Those that have been demoted for as long.
     private let lastinglyDemoted: Set<BrokerID>
     package let isStoreLost: Bool
 
-    /// - Parameter awayMs: of the registered brokers that are not running.
+    /// - Parameter awayMs: of the nodes that are neither running nor in maintenance.
     package init(
         _ configs: EffectiveConfigs, awayMs: [BrokerID: Int64], demotedMs: [BrokerID: Int64] = [:],
         isStoreLost: Bool = false
     ) {
         (self.configs, self.isStoreLost) = (configs, isStoreLost)
+        let (image, awayMs) = (configs.image, awayMs.filter { configs.image.controllers[$0.key] == nil })
         stopped = Set(awayMs.keys)
         let timeoutMs: Int64 = configs[BalancerProperties.brokerTimeoutMs]
-        lost = Set(awayMs.filter { $0.value >= timeoutMs }.keys)
+        // Until the controller can record the state, each broker concludes it.
+        lost =
+            image.metadataVersion >= .nodeStates
+            ? stopped.filter { image.state(ofNode: $0) == .lost }
+            : Set(awayMs.filter { $0.value >= timeoutMs }.keys)
         lastinglyDemoted = Set(demotedMs.filter { $0.value >= timeoutMs }.keys)
     }
 
     package var image: ClusterImage { configs.image }
     package var mode: String { ConfigDefinition.trimmed(configs[BalancerProperties.mode]) }
+
+    package func state(of id: BrokerID) -> NodeState { lost.contains(id) ? .lost : image.state(ofNode: id) }
 
     /// Why nothing may move without a command, whatever the mode.
     package var pause: (reason: String, remedy: String)? {
@@ -55,10 +62,17 @@ package struct BalancerPolicy: Sendable {
             parallel: configs[BalancerProperties.parallel])
     }
 
+    /// Of the running commands, and then of what may move without one.
+    package var scopes: [PlanScope] {
+        let commands = image.balancer.intents.filter { $0.isRunning && $0.task != .automatic }.map(\.task)
+        return (commands + (automaticIntent == nil ? [] : [.automatic])).map(scope(of:))
+    }
+
     package func scope(of task: BalanceTask) -> PlanScope {
         var scope = PlanScope(task)
         scope.diskMaxPercent = configs[BalancerProperties.diskMaxPercent]
-        scope.excluded = Set(image.demotions.filter(\.value.impairsService).keys)
+        scope.excluded = Set(image.demotions.filter(\.value.impairsService).keys).union(
+            image.nodes(in: .maintenance))
         // Load that is evened out around an absent broker would have to move back.
         let isSettled = stopped == lost && scope.excluded.isEmpty
         for intent in image.balancer.intents where intent.isRunning {
@@ -85,6 +99,8 @@ package struct BalancerPolicy: Sendable {
     package func isHopeless(_ move: ReplicaMove, _ state: PartitionState) -> Bool {
         state.adding.contains { id in
             guard move.to.contains(id), !state.isr.contains(id) else { return false }
+            // It would hold its place among the parallel moves for the whole maintenance.
+            if self.state(of: id) == .maintenance, image.brokers[id]?.isActive != true { return true }
             if isStoreLost, awaitsBucket(.init(move.partition, replicas: move.from)) { return true }
             if lastinglyDemoted.contains(id), image.mustLeaveISR(id, of: state) { return true }
             guard let broker = image.brokers[id], let directory = state.directory(on: id) else { return true }

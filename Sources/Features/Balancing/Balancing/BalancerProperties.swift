@@ -6,19 +6,18 @@ package import Metadata
 import Vocabulary
 
 package enum BalancerProperties: ConfigRules {
-    package static let mode: Setting<String> = .init(
-        "balancer.mode", "off", in: .oneOf(["off", "repair", "full"]), reach: .clusterWide,
-        "What the balancer does without a command. repair replaces the replicas of lost brokers, and fixes racks and filling disks. full also uses new brokers and evens out load. Needletail only."
-    )
-    package static let brokerTimeoutMs: Setting<Int64> = .init(
-        "balancer.broker.timeout.ms", 1_800_000, in: .atLeast(1000), reach: .clusterWide,
-        "How long a broker may be away before the balancer replaces its replicas. Needletail only.")
+    package static let mode: Setting<String> = HealingProperties.mode
+    package static let brokerTimeoutMs: Setting<Int64> = HealingProperties.brokerTimeoutMs
     package static let intervalMs: Setting<Int32> = .init(
         "balancer.interval.ms", 60_000, in: .atLeast(100), reach: .clusterWide,
         "How often the balancer looks for automatic moves. Needletail only.")
     package static let bytesPerSecond: Setting<Int64> = .init(
         "balancer.max.bytes.per.second", 50_000_000, in: .atLeast(1), reach: .clusterWide,
         "Limit for automatic moves out of and into each broker, on top of the writes to the moving partitions. Needletail only."
+    )
+    package static let minBytesPerSecond: Setting<Int64> = .init(
+        "balancer.min.bytes.per.second", 5_000_000, in: .atLeast(1), reach: .clusterWide,
+        "A broker slows its moves while its produce latency is raised, but not below this rate, on top of the writes to the moving partitions. Needletail only."
     )
     package static let parallel: Setting<Int32> = .init(
         "balancer.max.parallel.moves", 20, in: .range(1, Int64(MoveExecutor.parallelMax)),
@@ -35,13 +34,17 @@ package enum BalancerProperties: ConfigRules {
     )
 
     package static let all: [ConfigDefinition] = .init(settings: [
-        mode, brokerTimeoutMs, intervalMs, bytesPerSecond, parallel, diskMaxPercent, pinned,
+        mode, brokerTimeoutMs, intervalMs, bytesPerSecond, minBytesPerSecond, parallel, diskMaxPercent,
+        pinned,
     ])
 
     package static func check(_ proposal: ProposedConfigs) throws(MetadataError) -> [MetadataRecord] {
         let image = proposal.configs.image
         if proposal.assignments.contains(where: { name, _ in all.contains { $0.name == name } }) {
             try image.require(.balancing)
+        }
+        if proposal.assignments.contains(where: { name, _ in name == minBytesPerSecond.name }) {
+            try image.require(.nodeStates)
         }
         // Lifting a broker's cordon cancels its drain.
         let cordon = LogProperties.cordonedLogDirs.name

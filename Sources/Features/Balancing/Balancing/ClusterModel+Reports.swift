@@ -55,14 +55,16 @@ extension ClusterModel {
         for (index, broker) in brokers.enumerated() {
             guard let report = reports[broker.id] else { continue }
             for (number, reported) in report.directories.enumerated() {
-                let stored = reported.topics.reduce(0) {
-                    $0 + add($1, at: ranges[$1.name.exact] ?? 0..<0, on: broker.id, number)
+                let loads = reported.topics.flatMap {
+                    add($0, at: ranges[$0.name.exact] ?? 0..<0, on: broker.id, number)
                 }
+                let stored = loads.reduce(0) { $0 + $1.bytes }
                 let capacity = max(0, stored + min(reported.usableBytes, .max / 2) - report.minFreeBytes)
                 var directory = Directory(
                     path: reported.path, capacity: reported.usableBytes < 0 ? nil : capacity)
                 (directory.storedBytes, directory.reserve, directory.isCordoned) = (
-                    stored, report.reservedBytes, reported.isCordoned
+                    loads.reduce(0) { $0 + max($1.bytes, $1.peakBytes) }, report.reservedBytes,
+                    reported.isCordoned
                 )
                 brokers[index].directories.append(directory)
             }
@@ -85,19 +87,23 @@ extension ClusterModel {
         }
     }
 
-    /// - Returns: the bytes of the replicas that the model knows.
+    /// - Returns: the replicas that the model knows.
     private mutating func add(
         _ topic: DescribeLoadResponse.TopicLoad, at range: Range<Int>, on broker: BrokerID, _ directory: Int
-    ) -> Int64 {
-        var bytes: Int64 = 0
+    ) -> [DescribeLoadResponse.PartitionLoad] {
+        var known: [DescribeLoadResponse.PartitionLoad] = []
         for load in topic.partitions {
             guard case let index = range.lowerBound + Int(load.index), range.contains(index) else { continue }
-            bytes += load.bytes
+            known.append(load)
+            partitions[index].peakBytes = max(partitions[index].peakBytes, load.peakBytes)
+            if load.observedSeconds > partitions[index].mean?.seconds ?? 0 {
+                partitions[index].mean = (load.meanBytesPerSecond, load.observedSeconds)
+            }
             partitions[index].bytes = max(partitions[index].bytes, load.bytes)
             partitions[index].bytesPerSecond = max(partitions[index].bytesPerSecond, load.bytesPerSecond)
             if load.isTiered, !TopicName.isInternal(topic.name) { partitions[index].isTiered = true }
             partitions[index][directoryOn: broker] = directory
         }
-        return bytes
+        return known
     }
 }

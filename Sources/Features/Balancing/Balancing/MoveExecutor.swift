@@ -12,6 +12,7 @@ package struct MoveExecutor {
         case copying, finished
         /// Another tool has changed the reassignment, or the topic is deleted.
         case superseded
+        /// It cannot finish, or is no longer needed.
         case hopeless
         /// The partition has no leader to copy from.
         case stalled

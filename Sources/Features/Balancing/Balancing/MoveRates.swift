@@ -19,13 +19,20 @@ package enum MoveRates {
     package static func allowance(_ rate: Int64, for moves: [ReplicaMove], writes: (TopicPartition) -> Int64)
         -> Int64
     {
-        let extra = moves.filter { $0.task == .automatic }.reduce(0) {
-            $0 + max($1.bytesPerSecond, writes($1.partition))
-        }
+        adding(writes, of: moves.filter { $0.task == .automatic }, to: rate)
+    }
+
+    private static func adding(_ writes: (TopicPartition) -> Int64, of moves: [ReplicaMove], to rate: Int64)
+        -> Int64
+    {
+        let extra = moves.reduce(0) { $0 + max($1.bytesPerSecond, writes($1.partition)) }
         return max(1, min(rate, .max - extra) + extra)
     }
 
-    package static func shares(of leader: BrokerID, in image: ClusterImage, writes: (TopicPartition) -> Int64)
+    /// - Parameter pace: see `MovePace`. It never takes a move below its partition's write rate.
+    package static func shares(
+        of leader: BrokerID, in image: ClusterImage, pace: Int64? = nil, writes: (TopicPartition) -> Int64
+    )
         -> [Link: Share]
     {
         var links: [Link: [ReplicaMove]] = [:]
@@ -39,13 +46,17 @@ package enum MoveRates {
         }
         var shares: [Link: Share] = [:]
         for (link, moves) in links where link.leader == leader {
-            guard let rate = image.balancer[link.task]?.bytesPerSecond else { continue }
+            guard let intent = image.balancer[link.task], intent.bytesPerSecond != nil || pace != nil else {
+                continue
+            }
             let related = links.keys.filter { $0.task == link.task }
             let sharing = max(
                 related.count { $0.leader == leader }, related.count { $0.follower == link.follower })
-            shares[link] = (
-                allowance(rate / Int64(sharing), for: moves, writes: writes), moves.map(\.partition)
-            )
+            let ceiling = intent.bytesPerSecond.map {
+                allowance($0 / Int64(sharing), for: moves, writes: writes)
+            }
+            let paced = pace.map { adding(writes, of: moves, to: $0 / Int64(sharing)) }
+            shares[link] = (min(ceiling ?? .max, paced ?? .max), moves.map(\.partition))
         }
         return shares
     }

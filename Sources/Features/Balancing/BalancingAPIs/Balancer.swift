@@ -21,9 +21,7 @@ final class Balancer: LoopService {
         let configs: TreeDictionary<ConfigResource, ConfigValues>
 
         init(_ policy: BalancerPolicy) {
-            let commands = policy.image.balancer.intents.filter { $0.isRunning && $0.task != .automatic }.map(
-                \.task)
-            scopes = (commands + (policy.automaticIntent == nil ? [] : [.automatic])).map(policy.scope(of:))
+            scopes = policy.scopes
             running = policy.image.brokersByID.filter(\.isActive).map(\.id)
             storeMarker = policy.isStoreLost ? nil : policy.image.remote.schedule.marker
             configs = policy.image.configs
@@ -115,7 +113,9 @@ final class Balancer: LoopService {
         }
         if partition.isMoving {
             if partition.leader == .none { return .stalled }
-            return policy.isHopeless(move, partition) ? .hopeless : .copying
+            let isPointless =
+                policy.isHopeless(move, partition) || loop.image.isNeedlessRepair(move, partition)
+            return isPointless ? .hopeless : .copying
         }
         return move.copyingLocally.contains { loop.image.brokers[$0]?.isActive == true }
             ? .copying : .finished
@@ -132,7 +132,9 @@ final class Balancer: LoopService {
             where scopes[index].task == .automatic && silent.contains(where: \.isRunning) {
                 scopes[index].lastGoal = .diskCapacity
             }
-            let absent = Set(silent.map(\.id)).union(policy.image.demotions.keys).subtracting(policy.lost)
+            let absent = Set(silent.map(\.id)).union(policy.image.demotions.keys).union(
+                policy.image.nodes(in: .maintenance)
+            ).subtracting(policy.lost)
                 .filter { policy.image.balancer[.drain($0)]?.isRunning != true }
             return (
                 MoveExecutor.plans(for: scopes, in: model), premises, policy.image.balancer, !absent.isEmpty
@@ -145,10 +147,13 @@ final class Balancer: LoopService {
     }
 
     private func take(_ step: BalancerStep) {
-        let before = state
+        let (before, image) = (state, loop.image)
+        let needless: Int = step.reverted.count { move in
+            image.partition(move.partition).map { image.isNeedlessRepair(move, $0) } == true
+        }
         submit(.step(step)) { [unowned self] in
             executor.applied(step)
-            log(step, after: before)
+            log(step, after: before, needlessRepairs: needless)
         }
     }
 
@@ -181,7 +186,7 @@ final class Balancer: LoopService {
         }
     }
 
-    private func log(_ step: BalancerStep, after before: BalancerState) {
+    private func log(_ step: BalancerStep, after before: BalancerState, needlessRepairs: Int) {
         for intent in step.state.intents where intent.phase != before[intent.task]?.phase {
             var fields = [
                 ("task", "\(intent.task)"), ("partitions", "\(intent.totalPartitions)"),
@@ -197,11 +202,16 @@ final class Balancer: LoopService {
             case .failed: loop.log(.warning, "The balancer cannot finish a task.", fields)
             }
         }
-        if !step.reverted.isEmpty {
+        if needlessRepairs > 0 {
+            loop.log(
+                .info, "The balancer cancelled repairs because the lost broker has returned.",
+                [("partitions", "\(needlessRepairs)")])
+        }
+        if step.reverted.count > needlessRepairs {
             loop.log(
                 .warning,
                 "The balancer cancelled moves because of a lost or demoted broker, a lost bucket, or a full or failed log directory.",
-                [("partitions", "\(step.reverted.count)")])
+                [("partitions", "\(step.reverted.count - needlessRepairs)")])
         }
     }
 }

@@ -18,6 +18,8 @@ package struct BalancingFeature: Feature {
             .control { DescribeLoadHandler(nodeID: $0.loop.nodeID, reporter: $0.loop.registry.part()) },
             .control { DescribeBalanceHandler(loop: $0.loop, surveyor: $0.loop.registry.part()) },
             .control { AlterBalanceHandler(loop: $0.loop, controller: $0.controller) },
+            .control { DescribeNodesHandler(loop: $0.loop, surveyor: $0.loop.registry.part()) },
+            .control { AlterMaintenanceHandler(loop: $0.loop, controller: $0.controller) },
         ]
     }
 

@@ -15,17 +15,19 @@ final class LoadReporter: LoopService {
     private let loop: ControlEnvironment
     private let inventory: LogDirectoryInventory
     private var writes: WriteRates
+    private var histories: [TopicIDPartition: LoadHistory] = [:]
+    private var recordedAt: Instant
     private var sampledVisits: UInt64 = 0
 
     init(loop: ControlEnvironment, inventory: LogDirectoryInventory) {
         (self.loop, self.inventory) = (loop, inventory)
-        // Over five minutes, so that a burst changes no leader.
-        writes = WriteRates(intervalMs: 30_000, samplesMax: 10, now: loop.now)
+        (writes, recordedAt) = (WriteRates(intervalMs: 0, samplesMax: 10, now: loop.now), loop.now)
     }
 
     /// Needs no timer, because the loop's maintenance wakes it often enough.
     func advance() {
         guard loop.now >= writes.nextSample else { return }
+        writes.intervalMs = min(max(500, Int64(loop.configs[BalancerProperties.intervalMs]) / 2), 30_000)
         // Maintenance visits every log that has changed.
         let visits: UInt64 = loop.schedule.visits
         if exchange(&sampledVisits, with: visits) == visits, writes.skipSample(at: loop.now) { return }
@@ -33,7 +35,34 @@ final class LoadReporter: LoopService {
         let inSync = loop.schedule.partitions(where: {
             $0.reader?.isClosed == false && loop.image.partitions[$0.key]?.isr.contains(loop.nodeID) == true
         })
-        writes.sample(inSync, at: loop.now)
+        let elapsedMs = loop.now.milliseconds(since: exchange(&recordedAt, with: loop.now))
+        var (unseen, updated) = (exchange(&histories, with: [:]), [TopicIDPartition: LoadHistory]())
+        let samples = Dictionary(inSync.map { ($0.key, sample(of: $0)) }) { $1 }
+        writes.sample(inSync, at: loop.now) { partition, written in
+            var history = unseen.removeValue(forKey: partition.key) ?? LoadHistory()
+            history.add(samples[partition.key] ?? .init(bytes: 0), written: written, afterMs: elapsedMs)
+            updated[partition.key] = history
+        }
+        // A closed log is idle, and may be written again tonight. One that is out of sync cannot tell.
+        for (key, var history) in unseen where history.meanBytesPerSecond > 0 {
+            guard let partition = loop.schedule.partition(key) else { continue }
+            if partition.reader?.isClosed == true {
+                history.add(sample(of: partition), written: 0, afterMs: elapsedMs)
+            }
+            updated[key] = history
+        }
+        histories = updated
+    }
+
+    private func sample(of partition: Partition) -> LoadHistory.Sample {
+        var sample = LoadHistory.Sample(bytes: partition.reader?.byteCount ?? 0)
+        sample.segmentBytes = partition.reader?.largestInactiveSegmentBytes ?? 0
+        if let config = loop.broker.topology.current().topic(id: partition.topicID)?.config.log.local,
+            config.cleanupDelete
+        {
+            sample.retention = (config.retentionBytes, config.retentionMs)
+        }
+        return sample
     }
 
     var report: DescribeLoadResponse {
@@ -52,10 +81,16 @@ final class LoadReporter: LoopService {
         let id = loop.image.topic(named: topic)?.id ?? .zero
         return .init(
             name: topic,
-            partitions: replicas.map {
-                .init(
-                    index: $0.index, bytes: $0.bytes, isTiered: $0.remote?.bytes ?? 0 > 0,
-                    bytesPerSecond: writes[TopicIDPartition(topic: id, partition: $0.index)])
+            partitions: replicas.map { replica in
+                let key = TopicIDPartition(topic: id, partition: replica.index)
+                let history = histories[key] ?? LoadHistory()
+                return .init(
+                    index: replica.index, bytes: replica.bytes, isTiered: replica.remote?.bytes ?? 0 > 0,
+                    bytesPerSecond: writes[key],
+                    peakBytes: loop.schedule.partition(key).map { history.peakBytes(now: sample(of: $0)) }
+                        ?? 0,
+                    meanBytesPerSecond: history.meanBytesPerSecond,
+                    observedSeconds: Int32(history.observedMs / 1000))
             })
     }
 }

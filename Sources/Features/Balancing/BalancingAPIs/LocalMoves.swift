@@ -17,11 +17,13 @@ final class LocalMoves: MetadataObserver, LoopService {
     /// The directories that the mover has been told.
     private var requested: [TopicPartition: String] = [:]
     private var writes: WriteRates
+    private var pacer: MovePacer
     private var hadMoves: Bool = false
     private var isReporting: Bool = false
 
     init(loop: ControlEnvironment, mover: LogMover, controller: ControllerClient) {
         (self.loop, self.mover, self.controller) = (loop, mover, controller)
+        pacer = MovePacer(loop: loop)
         writes = WriteRates(intervalMs: 1000, samplesMax: 3, now: loop.now)
     }
 
@@ -31,6 +33,7 @@ final class LocalMoves: MetadataObserver, LoopService {
         if hadMoves, loop.now >= writes.nextSample {
             let moving = loop.image.balancer.moves.compactMap { key(of: $0.partition) }
             writes.sample(moving.compactMap(loop.schedule.partition), at: loop.now)
+            pacer.adapt(sent: rates.values.reduce(0) { $0 + $1.takeChargedBytes() })
             throttle()
         }
         reportLocalCopies()
@@ -46,6 +49,7 @@ final class LocalMoves: MetadataObserver, LoopService {
 
     func configChanged() {
         let moves = loop.image.balancer.moves
+        if !hadMoves, !moves.isEmpty { pacer.begin() }
         guard exchange(&hadMoves, with: !moves.isEmpty) || !moves.isEmpty else { return }
         throttle()
         // Before the replicas are created, so that a new one begins in the right directory.
@@ -57,7 +61,9 @@ final class LocalMoves: MetadataObserver, LoopService {
         // A link's debt outlasts its moves, or partitions that fit in one fetch would never be throttled.
         rates = rates.filter { state[$0.key.task]?.isRunning == true }
         var table: MoveThrottles.Rates = [:]
-        for (link, share) in MoveRates.shares(of: loop.nodeID, in: loop.image, writes: writeRate) {
+        for (link, share) in MoveRates.shares(
+            of: loop.nodeID, in: loop.image, pace: pacer.bytesPerSecond, writes: writeRate)
+        {
             let rate = rates[link] ?? ByteRate()
             rate.limit(to: share.bytesPerSecond, endsWait: false)
             rates[link] = rate

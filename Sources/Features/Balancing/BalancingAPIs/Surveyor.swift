@@ -1,6 +1,7 @@
 import BalancePlanner
 import Balancing
 import BrokerRuntime
+import Configuration
 import HashTreeCollections
 import Messages
 import Metadata
@@ -25,8 +26,8 @@ final class Surveyor: LoopService {
     private let reporter: LoadReporter
     /// The first is running.
     private var queue: [(Reports) -> Void] = []
-    /// Every broker keeps this, so a change of controller does not restart the wait.
-    private var awaySince: [BrokerID: Instant] = [:]
+    private var absences: NodeAbsences = NodeAbsences()
+    private var rests: MoveRests = MoveRests()
     private var demotedSince: [BrokerID: Instant] = [:]
     private var seenOffset: Offset = -1
 
@@ -37,15 +38,15 @@ final class Surveyor: LoopService {
     var policy: BalancerPolicy {
         advance()
         return BalancerPolicy(
-            loop.effectiveConfigs, awayMs: awaySince.mapValues { loop.now.milliseconds(since: $0) },
+            loop.effectiveConfigs, awayMs: absences.milliseconds(at: loop.now),
             demotedMs: demotedSince.mapValues { loop.now.milliseconds(since: $0) },
             isStoreLost: loop.remoteTier?.isStoreLost == true)
     }
 
     func advance() {
         guard exchange(&seenOffset, with: loop.imageOffset) != loop.imageOffset else { return }
-        let away = loop.image.brokers.values.filter { !$0.isActive }
-        awaySince = Dictionary(uniqueKeysWithValues: away.map { ($0.id, awaySince[$0.id] ?? loop.now) })
+        absences.observe(loop.image, at: loop.now)
+        rests.observe(loop.image, at: loop.now)
         demotedSince = Dictionary(
             uniqueKeysWithValues: loop.image.demotions.keys.map { ($0, demotedSince[$0] ?? loop.now) })
     }
@@ -64,9 +65,11 @@ final class Surveyor: LoopService {
         completion: @escaping (Value) -> Void
     ) {
         queue.append { [unowned self] reports in
+            rests.expire(intervalMs: Int64(loop.configs[BalancerProperties.intervalMs]), at: loop.now)
             // Not the shared pool, where appends would wait for a long plan.
-            loop.work.run(in: .validation) { [policy] in
+            loop.work.run(in: .validation) { [policy, rests] in
                 var model = ClusterModel(policy.image, reports)
+                rests.apply(to: &model)
                 for index in model.partitions.indices where policy.image.remote.hasLogs {
                     model.partitions[index].awaitsBucket = policy.awaitsBucket(model.partitions[index])
                 }

@@ -5,7 +5,7 @@ import Vocabulary
 
 /// Measures how fast logs grow, in bytes per second.
 struct WriteRates {
-    private let intervalMs: Int64
+    var intervalMs: Int64
     private let samplesMax: Int64
     private var logs: [TopicIDPartition: (end: Offset, bytesPerSecond: Int64, samples: Int64)] = [:]
     private var sampledAt: Instant
@@ -29,7 +29,10 @@ struct WriteRates {
     }
 
     /// Forgets all other partitions.
-    mutating func sample(_ partitions: [Partition], at now: Instant) {
+    /// - Parameter didGrow: receives the bytes appended to each log that the previous sample has seen too.
+    mutating func sample(
+        _ partitions: [Partition], at now: Instant, didGrow: (Partition, Int64) -> Void = { _, _ in }
+    ) {
         let elapsedMs = max(1, now.milliseconds(since: exchange(&sampledAt, with: now)))
         let previous = exchange(&logs, with: [:])
         let skipped: Int64 = exchange(&skippedSamples, with: 0)
@@ -38,8 +41,9 @@ struct WriteRates {
             guard let log = partition.reader, !log.isClosed else { continue }
             let end = log.endOffset
             var entry = previous[partition.key] ?? (end, 0, -1 - skipped)
-            let rate =
-                Int64(log.byteCount(from: max(entry.end, log.startOffset), bound: end)) * 1000 / elapsedMs
+            let written = Int64(log.byteCount(from: max(entry.end, log.startOffset), bound: end))
+            if previous[partition.key] != nil { didGrow(partition, written) }
+            let rate = written * 1000 / elapsedMs
             (entry.end, entry.samples) = (end, min(entry.samples + skipped + 1, samplesMax))
             entry.bytesPerSecond += (rate - entry.bytesPerSecond) / max(1, entry.samples)
             logs[partition.key] = entry

@@ -41,7 +41,7 @@ final class HealthController {
         func propose(_ records: [MetadataRecord]) {
             controller.proposer.propose(inBatches: records, of: Controller.recordsPerBatchMax)
         }
-        state.metadata.slowDirectories = Set(reports.values.flatMap(\.directories).map(\.id))
+        state.metadata.slowDirectories = slowDirectories(in: reports)
         if handOverIfIsolated(reports, controller.voters) { return }
         let configs = state.metadata.configs
         guard configs[ReplicationProperties.brokerDemotionEnable], !Canary.demotesNobody.isChosen else {
@@ -49,7 +49,7 @@ final class HealthController {
         }
         let changes = policy.review(
             reports, in: image, leavesISR: configs[ReplicationProperties.stallTimeMaxMs] > 0, at: now)
-        propose(changes)
+        propose(changes + actions(for: changes))
         if image.demotions.isEmpty { return }
         let silent = Set(image.brokers.keys).subtracting(reports.keys)
         if changes.isEmpty, let enforced {
@@ -58,6 +58,32 @@ final class HealthController {
         }
         propose(state.metadata.enforceDemotions(silent: silent))
         enforced = (image.lastOffset, silent, now)
+    }
+
+    /// A broker can report its disk as slow before its health report does. So a node's recent long fsyncs count too:
+    /// when all disks slow down together, none may seem to be fast.
+    private func slowDirectories(in reports: [BrokerID: HealthReport]) -> Set<UUID128> {
+        var slow: Set<UUID128> = Set(reports.values.flatMap(\.directories).map(\.id))
+        let limitMs: Int64 = state.metadata.configs[LogProperties.dirSlowSyncMs]
+        for (id, report) in reports where limitMs > 0 && report.longestFsyncMs > limitMs / 2 {
+            slow.formUnion(image.node(id)?.directories ?? [])
+        }
+        return slow
+    }
+
+    private func actions(for changes: [MetadataRecord]) -> [MetadataRecord] {
+        guard image.metadataVersion >= .nodeStates else { return [] }
+        return changes.compactMap { change in
+            guard case .demotionSet(let id, let demotion) = change,
+                (demotion == nil) != (image.demotions[id] == nil)
+            else { return nil }
+            let faults = demotion.map { NodeFault.all(in: $0, of: id, isDemoted: true).map(\.detail) }
+            let reason: String =
+                faults.map { "it " + $0.joined(separator: ", and ") } ?? "its fault has ended"
+            let code: String = demotion == nil ? "demotion_ended" : "node_demoted"
+            return .nodes(
+                .acted(AutomaticAction(code, node: id, reason: reason, at: replica.turn.now.timestamp)))
+        }
     }
 
     /// A controller that reaches the other voters but not the brokers would fence them all.

@@ -11,6 +11,7 @@ import { brokerPage, brokersPage } from "./pages/brokers.js";
 import { clientsPage } from "./pages/clients.js";
 import { groupPage } from "./pages/group.js";
 import { groupsPage } from "./pages/groups.js";
+import { healingPage } from "./pages/healing.js";
 import { entryPage } from "./pages/login.js";
 import { reassignmentsPage, transactionsPage } from "./pages/operations.js";
 import { overviewPage } from "./pages/overview.js";
@@ -41,6 +42,7 @@ const SECTIONS = [
   { id: "brokers", label: "Brokers", heading: "Cluster", page: brokersPage, detail: brokerPage, isMetrics: true },
   { id: "clients", label: "Clients", page: clientsPage },
   { id: "reassignments", label: "Reassignments", page: reassignmentsPage },
+  { id: "healing", label: "Healing", page: healingPage },
   { id: "znodes", label: "Znodes", page: znodesPage },
   { id: "users", label: "Users", heading: "Security", page: usersPage },
   { id: "acls", label: "ACLs", page: aclsPage },

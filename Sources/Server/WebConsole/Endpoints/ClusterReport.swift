@@ -100,6 +100,7 @@ struct ClusterReport {
             let supported = broker.features.first { $0.name == "metadata.version" }?.max ?? 1
             facts.supportedMetadataVersion = max(facts.supportedMetadataVersion, supported)
         }
+        facts.inMaintenance = Set(image.nodes(in: .maintenance).map(\.value))
         facts.balance = balance?.findings ?? []
         facts.metadataVersion = image.metadataVersion.rawValue
         for topic in facts.topics.keys { facts.minInSync[topic] = call.minInSyncReplicas(of: topic) }

@@ -47,6 +47,8 @@ extension AlterPartitionReassignmentsResponse: ClusterScopedResponse {}
 extension ListPartitionReassignmentsResponse: ClusterScopedResponse {}
 extension DescribeBalanceResponse: ClusterScopedResponse {}
 extension AlterBalanceResponse: ClusterScopedResponse {}
+extension DescribeNodesResponse: ClusterScopedResponse {}
+extension AlterMaintenanceResponse: ClusterScopedResponse {}
 extension DescribeClusterResponse: ClusterScopedResponse {}
 
 /// Prints the error of an admin operation. Nil for other errors.

@@ -36,7 +36,7 @@ package enum Impact: Comparable {
         case is CreatePartitionsRequest, is AlterPartitionReassignmentsRequest, is CreateAclsRequest,
             is AlterClientQuotasRequest, is AddRaftVoterRequest, is CreateDelegationTokenRequest,
             is RenewDelegationTokenRequest, is AlterShareGroupOffsetsRequest, is AlterBalanceRequest,
-            is AlterReplicaLogDirsRequest:
+            is AlterReplicaLogDirsRequest, is AlterMaintenanceRequest:
             self = .change
         default: self = .readOnly
         }

@@ -12,7 +12,7 @@ struct ClusterCanStop: ParsableCommand {
         commandName: "can-stop", abstract: "Check whether nodes can stop without an outage.",
         discussion: """
             Exits with 0 if the quorum would keep a majority and every partition its min.insync.replicas, and otherwise \
-            with 1. It reserves nothing, so run one maintenance at a time. It needs describe on the cluster, and \
+            with 1. It reserves nothing, unlike 'cluster maintenance start'. It needs describe on the cluster, and \
             describe and describe-configs on all topics.
 
             Examples:
@@ -67,12 +67,16 @@ struct ClusterCanStop: ParsableCommand {
         } else if found.isEmpty {
             print("\(checksEach ? "each node" : StopCheck.named(stopping)) can stop")
         } else {
-            for obstacle in found {
-                print("obstacle    \(obstacle.message)")
-                print("  remedy    \(obstacle.remedy)")
-            }
+            Self.printObstacles(found)
         }
         if !found.isEmpty { throw ExitCode.failure }
+    }
+
+    static func printObstacles(_ obstacles: [StopCheck.Finding]) {
+        for obstacle in obstacles {
+            print("obstacle    \(obstacle.message)")
+            print("  remedy    \(obstacle.remedy)")
+        }
     }
 
     /// Outlasts an outage of the bootstrap broker, which may be the one that is restarting.

@@ -16,6 +16,8 @@ struct ClusterCommand: ParsableCommand {
               needletail cluster status
               needletail cluster can-stop 2 --wait
               needletail cluster brokers --fenced
+              needletail cluster nodes
+              needletail cluster maintenance start 2 --for 4h
               needletail cluster quorum
               needletail cluster add-voter 4 --directory-id O1yZyXQqRHu1cWrCvCMsJQ --endpoint broker4:9093
               needletail cluster remove-voter 2
@@ -27,7 +29,8 @@ struct ClusterCommand: ParsableCommand {
               needletail cluster recover broker.properties
             """,
         subcommands: [
-            ClusterStatus.self, ClusterCanStop.self, ClusterDiagnostics.self, ClusterBrokers.self, ClusterQuorum.self, ClusterAddVoter.self,
+            ClusterStatus.self, ClusterCanStop.self, ClusterDiagnostics.self, ClusterBrokers.self, ClusterNodes.self,
+            ClusterPlan.self, ClusterActions.self, ClusterMaintenance.self, ClusterQuorum.self, ClusterAddVoter.self,
             ClusterRemoveVoter.self, ClusterTransferLeadership.self, ClusterSnapshot.self,
             ClusterCordon.self, ClusterDrain.self, ClusterRebalance.self, ClusterUnregister.self,
             ClusterUpgrade.self, ClusterRecover.self, ClusterRestore.self, ClusterResetBucket.self,

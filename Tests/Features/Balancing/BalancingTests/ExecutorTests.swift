@@ -56,8 +56,17 @@ final class ExecutorTests {
         try run(.balancer(.step(step)))
     }
 
+    /// After the controller has fenced the absent brokers, and concluded which are lost.
+    private func policy(_ awayMs: [BrokerID: Int64] = [:]) -> BalancerPolicy {
+        var later = controller
+        later.replay(awayMs.keys.map { .brokerFenced($0, epoch: epoch($0)) }, at: image.lastOffset + 1)
+        later.replay(
+            NodeController(later, at: 0).review(awayMs: awayMs, expiryTime: 0), at: image.lastOffset + 2)
+        return BalancerPolicy(later.configs, awayMs: awayMs)
+    }
+
     private func undoHopelessMoves(awayMs: [BrokerID: Int64] = [:]) throws {
-        let policy = BalancerPolicy(controller.configs, awayMs: awayMs)
+        let policy = policy(awayMs)
         let step = executor.step(state) { policy.isHopeless($0, first) ? .hopeless : .copying }
         try run(.balancer(.step(#require(step))))
     }
@@ -67,6 +76,7 @@ final class ExecutorTests {
         controller.replay(
             try records.map { try MetadataRecord(decoding: $0.encode()) }, at: image.lastOffset + 1)
         #expect(ClusterImage(snapshot: image.snapshotRecords, at: 0).balancer == state)
+        #expect(ClusterImage(snapshot: image.snapshotRecords, at: 0).nodes == image.nodes)
     }
 
     private func set(_ name: String, to value: String?, on resource: ConfigResource) throws {
@@ -131,6 +141,57 @@ final class ExecutorTests {
         #expect(MoveRates.shares(of: 1, in: image, writes: { _ in 70 }).isEmpty && state.moves.count == 2)
         try finishCopies()
         #expect(state.moves.isEmpty && image.partitions(where: { $1.replicas.contains(2) }).count == 2)
+    }
+
+    @Test func `the pace lowers a rate, but neither raises it nor takes it below the writes`() throws {
+        try drain(parallel: 2)
+        func rates(_ pace: Int64) -> [Int64] {
+            MoveRates.shares(of: 1, in: image, pace: pace, writes: { _ in 70 }).values.map(\.bytesPerSecond)
+        }
+        #expect(rates(100) == [120, 120] && rates(1 << 30) == [500, 500])
+        try run(.balancer(.submit(BalanceIntent(.drain(2), bytesPerSecond: nil, parallel: 2))))
+        #expect(rates(4000) == [2070, 2070])
+    }
+
+    @Test func `a repair is undone once the lost broker is in sync again`() throws {
+        try run(.fenceBroker(1, epoch: epoch(1)))
+        var step = BalancerStep(state)
+        step.state.intents = [BalanceIntent(.automatic, bytesPerSecond: 1000, parallel: 1)]
+        let move = ReplicaMove(
+            TopicPartition(topic: "t", partition: 0), from: [1, 2], to: [3, 2], bytes: 1, goal: .replicaCount)
+        step.started = [move]
+        try run(.balancer(.step(step)))
+        try run(.unfenceBroker(1, epoch: epoch(1)))
+        #expect(!image.isNeedlessRepair(move, first))
+        let proposal = PartitionProposal(
+            partition: firstKey, leaderEpoch: first.leaderEpoch, partitionEpoch: first.partitionEpoch,
+            isr: [(2, -1), (1, -1)])
+        try run(.alterPartitions(2, epoch: epoch(2), [proposal]))
+        let undo = executor.step(state) { image.isNeedlessRepair($0, first) ? .hopeless : .copying }
+        try run(.balancer(.step(#require(undo))))
+        #expect(first.replicas == [1, 2] && !first.isMoving)
+        #expect(image.nodes.actions.map(\.code) == ["moves_started", "moves_cancelled"])
+    }
+
+    @Test func `a partition that moved for its bytes rests, until time passes or the brokers change`() throws
+    {
+        let start = Instant(nanoseconds: 0)
+        func resting(_ rests: MoveRests) -> Int {
+            var model = model
+            rests.apply(to: &model)
+            return model.partitions.count(where: \.isResting)
+        }
+        var rests = MoveRests()
+        try startMove(to: [1, 3])
+        rests.observe(image, at: start)
+        try finishCopies()
+        var later = rests
+        later.expire(intervalMs: 1000, at: start.adding(milliseconds: 29_000))
+        #expect(resting(later) == 1)
+        later.expire(intervalMs: 1000, at: start.adding(milliseconds: 30_000))
+        try register(5, directories: [5])
+        rests.observe(image, at: start)
+        #expect(resting(later) == 0 && resting(rests) == 0)
     }
 
     @Test func `a repair goes before a drain, unless that drains the lost broker`() {
@@ -270,9 +331,6 @@ final class ExecutorTests {
     @Test func `nothing moves by itself while the mode is off, many brokers are away, or an upgrade is open`()
         throws
     {
-        func policy(_ awayMs: [BrokerID: Int64] = [:]) -> BalancerPolicy {
-            BalancerPolicy(controller.configs, awayMs: awayMs)
-        }
         #expect(policy().automaticIntent == nil)
         try set("balancer.mode", to: "full", on: .brokerDefault)
         #expect(BalancePlan(model, policy([2: 1000]).scope(of: .automatic)).moves.isEmpty)

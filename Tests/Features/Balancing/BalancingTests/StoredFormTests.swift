@@ -38,6 +38,36 @@ struct StoredFormTests {
         }
     }
 
+    @Test func `the nodes' records and commands keep their bytes`() throws {
+        let offer = VoterOffer(host: "h", port: 258)
+        let records: [(NodeRecord, [UInt8])] = [
+            (.marked(4, NodeMark(.maintenance, since: 1, until: 2)), [1, 0, 0, 0, 4, 1, 0, 2, 4]),
+            (.marked(4, NodeMark(.returning, since: 1, until: 2)), [1, 0, 0, 0, 4, 1, 1, 2, 4]),
+            (.marked(4, NodeMark(.lost, since: 1)), [1, 0, 0, 0, 4, 1, 2, 2, 1]),
+            (.marked(4, NodeMark(.retired, since: 1)), [1, 0, 0, 0, 4, 1, 3, 2, 1]),
+            (.marked(4, nil), [1, 0, 0, 0, 4, 0]),
+            (.offered(4, offer), [2, 0, 0, 0, 4, 1, 104, 1, 2]),
+            (.votersWanted(3), [3, 6]),
+            (
+                .acted(AutomaticAction("c", node: 4, partitions: 2, reason: "r", at: 3)),
+                [4, 1, 99, 0, 0, 0, 4, 4, 1, 114, 6]
+            ),
+        ]
+        for (record, bytes) in records {
+            #expect(MetadataRecord.nodes(record).encode() == [34, 0] + bytes)
+            #expect(try MetadataRecord(decoding: [34, 0] + bytes) == .nodes(record))
+        }
+        let commands: [(NodeCommand, [UInt8])] = [
+            (.startMaintenance(4, durationMs: 3, others: [2]), [28, 0, 1, 0, 0, 0, 4, 6, 1, 1, 0, 0, 0, 2]),
+            (.endMaintenance(4), [28, 0, 2, 0, 0, 0, 4]),
+            (.offerVote(4, epoch: 5, offer), [28, 0, 3, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 5, 1, 104, 1, 2]),
+        ]
+        for (command, bytes) in commands {
+            #expect(MetadataCommand.nodes(command).encode() == bytes)
+            #expect(try MetadataCommand(decoding: bytes).encode() == bytes)
+        }
+    }
+
     @Test func `the balancer's commands keep their bytes`() throws {
         var step = BalancerStep(BalancerState())
         (step.started, step.finished) = ([move, move], [move])

@@ -1,0 +1,40 @@
+/// Adapts the rate at which one broker sends copies to the latency of its producers.
+///
+/// The rate rises by a quarter each second, and halves when the latency is well above the usual one.
+package struct MovePace {
+    private static let tolerance: Double = 1.5
+    /// A smaller rise is noise.
+    private static let marginMs: Double = 2
+
+    /// Nil while no producer could notice the copies.
+    package private(set) var bytesPerSecond: Int64?
+    private var usualMs: Double?
+
+    /// - Parameter usualMs: the latency before the first move. Nil without producers.
+    package init(usualMs: Double?, floor: Int64) {
+        (self.usualMs, bytesPerSecond) = (usualMs, usualMs.map { _ in floor })
+    }
+
+    /// Call once a second.
+    /// - Parameters:
+    ///   - latencyMs: in that second. Nil without producers.
+    ///   - sent: the bytes that were copied in it.
+    package mutating func adapt(latencyMs: Double?, sent: Int64, floor: Int64) {
+        guard let latencyMs else {
+            if let rate = bytesPerSecond { bytesPerSecond = rate < 1 << 32 ? max(floor, 2 * rate) : nil }
+            return
+        }
+        // The latency during unlimited copies says nothing about the usual one.
+        guard let rate = bytesPerSecond else { return bytesPerSecond = floor }
+        let usual: Double = usualMs ?? latencyMs
+        if latencyMs <= Self.tolerance * usual + Self.marginMs {
+            usualMs = usual - max(0, usual - latencyMs) / 30
+            // A rate that is not used would take long to come down.
+            bytesPerSecond = max(floor, min(rate + min(rate / 4, .max - rate), 2 * sent))
+        } else {
+            // The latency that remains at the floor is not caused by the copies.
+            usualMs = rate <= floor ? usual + (latencyMs - usual) / 4 : usual
+            bytesPerSecond = max(floor, min(rate, sent) / 2)
+        }
+    }
+}

@@ -1,0 +1,187 @@
+"""The nodes' life cycle: maintenance, the replacement of voters, and planned changes under acks=1."""
+
+import json
+import threading
+import time
+from contextlib import contextmanager
+
+from Support.broker import eventually
+from Support.clients.http_api import API
+from Support.clients.librdkafka import Producer
+from Support.cluster import SHORT_WAITS, STEADY_ROLES, logged
+
+HEALING = {"balancer.mode": "repair", "balancer.interval.ms": 500, "balancer.broker.timeout.ms": 2000}
+SPREAD = [[1, 2, 3], [2, 3, 1], [3, 1, 2]] * 2
+
+
+def rows(cluster, *words):
+    return [json.loads(line) for line in cluster.tool("cluster", *words, "--json").splitlines()]
+
+
+def states(cluster):
+    return {row["id"]: row["state"] for row in rows(cluster, "nodes")}
+
+
+def actions(cluster):
+    return [(row["action"], row["node"]) for row in rows(cluster, "actions")]
+
+
+def leaders(cluster):
+    return [partition.leader for partition in cluster.topics()["t"]]
+
+
+def replicas(cluster):
+    return [partition.replicas for partition in cluster.topics()["t"]]
+
+
+@contextmanager
+def losing_nothing(cluster):
+    """Writes to "t" with acks=1 meanwhile, and then checks that it has every acknowledged record."""
+    producer = Producer(cluster.client_config({"acks": 1, "enable.idempotence": False, "linger.ms": 0}))
+    acknowledged, done, count = set(), threading.Event(), len(leaders(cluster))
+
+    def delivered(error, message):
+        if not error:
+            acknowledged.add(message.value())
+
+    def write():
+        number = 0
+        while not done.wait(0.002):
+            for partition in range(count):
+                number += 1
+                producer.produce("t", str(number), partition=partition, on_delivery=delivered)
+            producer.poll(0)
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        eventually(lambda: acknowledged, 30)
+        yield
+    finally:
+        done.set()
+        writer.join()
+    assert producer.flush(60) == 0
+    cluster.wait_in_sync()
+    eventually(lambda: acknowledged <= {value for values in cluster.values("t").values() for value in values}, 15)
+
+
+def test_a_maintenance_hands_over_keeps_the_replicas_and_returns_the_leaderships(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES | HEALING).start()
+    cluster.create("t", SPREAD, {"min.insync.replicas": "2"})
+    cluster.add().start(40)
+    with losing_nothing(cluster):
+        [started] = rows(cluster, "maintenance", "start", 2, "--for", "1h")
+        assert started["leads"] == 0 and 3500 < started["until"] / 1000 - time.time() <= 3600
+        assert "Node 2 is in maintenance" in cluster.tool("cluster", "maintenance", "start", 3, code=1)
+        assert states(cluster) == {1: "active", 2: "maintenance", 3: "active", 4: "active"}
+        cluster.servers[1].stop()
+        time.sleep(4)  # Twice the timeout.
+        assert replicas(cluster) == SPREAD and sorted(cluster.voters()) == [1, 2, 3]
+        cluster.servers[1].start(40)
+        cluster.wait_in_sync()
+        assert 2 not in leaders(cluster)
+        assert rows(cluster, "maintenance", "end", 2) == [{"id": 2, "ended": True, "pendingLeaderships": 0}]
+        eventually(lambda: leaders(cluster) == [ids[0] for ids in SPREAD])
+    assert actions(cluster) == []
+
+
+def test_a_maintenance_moves_the_controller_expires_and_refuses_mistakes(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    cluster.create("t", SPREAD)
+    controller = cluster.leader().number
+    cluster.create("single", [[controller]])
+    start = ["cluster", "maintenance", "start"]
+    assert "no node 9" in cluster.tool(*start, 9, code=1)
+    assert "30 days" in cluster.tool(*start, controller, "--for", "31d", "--force", code=1)
+    assert "single-0" in cluster.tool(*start, controller, code=1)
+    assert "was not in maintenance" in cluster.tool("cluster", "maintenance", "end", controller)
+    cluster.tool(*start, controller, "--accept-unavoidable")
+    eventually(lambda: cluster.leader().number != controller, 30)
+    assert "node_in_maintenance" in cluster.tool("cluster", "status", "--json")
+    cluster.tool(*start, controller, "--force", "--for", "1s")
+    eventually(lambda: leaders(cluster) == [ids[0] for ids in SPREAD], 30)
+    eventually(lambda: actions(cluster) == [("maintenance_expired", controller)])
+
+
+def test_shutdowns_elections_and_drains_lose_no_acks_1_record(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    cluster.create("t", SPREAD)
+    cluster.add().start(40)
+    with losing_nothing(cluster):
+        for server in cluster.servers[:3]:
+            server.stop()
+            server.start(40)
+            cluster.wait_in_sync()
+            cluster.tool("topic", "elect", "t")
+        cluster.tool("cluster", "drain", 2)
+    assert states(cluster)[2] == "draining"
+
+
+def test_a_successor_that_hangs_delays_a_handover_briefly_and_is_reported(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    successor, old = cluster.followers()[0], cluster.leader()
+    cluster.create("t", [[old.number, successor.number]], {"min.insync.replicas": "1"})
+    producer = Producer({"bootstrap.servers": old.bootstrap, "acks": 1, "enable.idempotence": False})
+    successor.pause()
+    try:
+        producer.produce("t", b"only on the leader")
+        assert producer.flush(30) == 0
+        old.stop()
+    finally:
+        successor.resume()
+    assert logged(old, "did not catch up in time")
+
+
+def test_lost_voters_are_replaced_one_after_the_other(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | HEALING | {"http.api.allow.anonymous": "true"}).start()
+    for server in [cluster.add() for _ in range(2)]:
+        server.properties |= HEALING
+        server.start(40)
+    cluster.create("t", SPREAD)
+    eventually(lambda: all(row["mayVote"] for row in rows(cluster, "nodes")))
+    for lost, voters in (2, [1, 3, 4]), (3, [1, 4, 5]):
+        cluster.servers[lost - 1].kill()
+        eventually(lambda expected=voters: sorted(cluster.voters()) == expected, 60)
+        eventually(lambda gone=lost: all(gone not in ids for ids in replicas(cluster)) or gone == 3, 60)
+    cluster.write("t", dict.fromkeys(range(6), [b"with three of five"]))
+    assert states(cluster) == {1: "active", 2: "lost", 3: "lost", 4: "active", 5: "active"}
+    eventually(lambda: ("voter_added", 5) in actions(cluster))
+    assert [row for row in actions(cluster) if row[1] and "demot" not in row[0]] == [
+        ("node_lost", 2), ("voter_removed", 2), ("voter_added", 4),
+        ("node_lost", 3), ("voter_removed", 3), ("voter_added", 5),
+    ]
+    [plan] = rows(cluster, "plan")
+    assert "network fault" in plan["pausedBecause"]
+    api = API(cluster.servers[0].http_port)
+    assert api.get("cluster/nodes")["items"] == rows(cluster, "nodes") and api.get("cluster/plan") == plan
+    assert api.get("cluster/actions")["items"] == rows(cluster, "actions")
+
+    cluster.servers[1].start(40)
+    cluster.tool("cluster", "unregister", 3)
+    eventually(lambda: states(cluster) == {1: "active", 2: "active", 3: "retired", 4: "active", 5: "active"})
+    assert sorted(cluster.voters()) == [1, 4, 5]
+
+
+def test_an_unregistered_voters_seat_is_filled_but_not_a_removed_one(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES | {"balancer.mode": "repair"}).start()
+    cluster.servers[2].stop()
+    cluster.tool("cluster", "unregister", 3)
+    cluster.add().start(40)
+    eventually(lambda: sorted(cluster.voters()) == [1, 2, 4], 30)
+    cluster.tool("cluster", "remove-voter", 4)
+    eventually(lambda: rows(cluster, "nodes")[3]["mayVote"])
+    time.sleep(4)
+    assert sorted(cluster.voters()) == [1, 2]
+
+
+def test_a_repair_shows_in_the_plan_and_is_cancelled_when_the_broker_returns(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES | HEALING | {"balancer.max.bytes.per.second": 1}).start()
+    cluster.create("t", [[3, 1]], {"min.insync.replicas": "1"})
+    cluster.write("t", {0: [bytes(500_000)] * 60})
+    cluster.servers[2].stop()
+    [move] = eventually(lambda: [move for move in rows(cluster, "plan")[0]["moves"] if move["started"]], 30)
+    assert (move["from"], move["to"], move["reason"]) == ([3, 1], [2, 1], "to restore the replica count")
+    assert "moving" in cluster.tool("cluster", "plan")
+    cluster.servers[2].start(40)
+    eventually(lambda: replicas(cluster) == [[3, 1]], 30)
+    eventually(lambda: "the lost broker has returned" in cluster.tool("cluster", "actions"))
