@@ -1,16 +1,23 @@
-/// How far one replica is with the planned end of its leader epoch. It starts over with each epoch.
+/// How far one replica is with a planned leader change. It starts over with each leader epoch.
 ///
-///     idle --> running --> ended
+///     idle --> running --> ended --(next epoch)--> idle, or starting --> idle
 ///
 /// While a handover runs, the replica keeps its role although the controller has named another leader. The leader takes
 /// no writes, and the followers copy the rest of its log.
+///
+/// The new leader is `starting`, and takes no writes, until its followers have fetched from it. A follower that has
+/// missed its epoch would otherwise take over next without having copied from it.
 struct HandoverState: Sendable {
-    enum Phase { case idle, running, ended }
+    enum Phase { case idle, running, ended, starting }
 
     var phase: Phase = .idle
     private var wasServed: Bool = false
     /// The leader has given up its role, so this follower can get no more records from it.
     private(set) var isReleased: Bool = false
+
+    mutating func beginEpoch(asLeader: Bool) {
+        (phase, wasServed, isReleased) = (phase == .ended && asLeader ? .starting : .idle, false, false)
+    }
 
     mutating func leaderServed() { (wasServed, isReleased) = (true, false) }
 

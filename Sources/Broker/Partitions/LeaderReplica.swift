@@ -349,17 +349,22 @@ package struct LeaderReplica: Sendable {
         !ids.isEmpty && ids.count == followers.count && followers.allSatisfy { ids.contains($0.id) && !isLagging($0) }
     }
 
-    /// Complete once the next ISR has every record. Their acknowledgements then also complete the acks=all writes.
+    /// Once the next ISR has every record, its reports also complete the acks=all writes.
     func handoverProgress(to next: PartitionState) -> HandoverProgress {
-        var progress = HandoverProgress(isComplete: true)
+        var progress = HandoverProgress(isSafe: true)
         guard highWatermark < endOffset else { return progress }
         for follower in followers where next.isr.contains(follower.id) {
-            progress.position &+= follower.report.end.value &+ follower.report.durable.value
-            if isLagging(follower) { progress.isComplete = false }
-            if follower.id == next.leader, max(highWatermark, follower.report.end) < acknowledgedEnd { progress.risksRecords = true }
+            if isLagging(follower) { progress.awaitsFollowers = true }
+            guard follower.id == next.leader else { continue }
+            progress.position = follower.report.end.value
+            progress.risksRecords = max(highWatermark, follower.report.end) < acknowledgedEnd
+            progress.isSafe = follower.report.end >= endOffset
         }
         return progress
     }
+
+    /// Each in-sync follower has fetched in this leader epoch.
+    var hasHeardFromISR: Bool { followers.allSatisfy { $0.standing != .inSync || $0.report.brokerEpoch >= 0 } }
 
     /// How many records the slowest follower lacks.
     package var lagMax: Int64 { followers.map { max(0, endOffset - $0.report.end) }.max() ?? 0 }

@@ -4,9 +4,12 @@ package import Vocabulary
 
 /// One replica's view of a running handover.
 package struct HandoverProgress: Equatable, Sendable {
-    /// Changes whenever a replica that is waited for advances.
+    /// The log end of the replica that is copying: the successor, or this follower.
     package var position: Int64 = 0
-    package var isComplete: Bool = false
+    /// That replica has all that it can get.
+    package var isSafe: Bool = false
+    /// The leader has acks=all writes that another moment could complete.
+    package var awaitsFollowers: Bool = false
     /// The leader has acknowledged records without a commit, and its successor lacks some.
     package var risksRecords: Bool = false
 }
@@ -29,18 +32,29 @@ extension Partition {
     /// Writes stay paused until `become`.
     package func endHandover() { withState { $0.handover.phase = .ended } }
 
+    /// Lets a new leader take writes, if its followers have fetched from it.
+    /// - Returns: false if it is still starting.
+    package func finishStart(force: Bool) -> Bool {
+        withState { state in
+            guard state.handover.phase == .starting else { return true }
+            guard force || state.leader?.hasHeardFromISR != false else { return false }
+            state.handover.phase = .idle
+            return true
+        }
+    }
+
     /// - Parameter next: the state that ends the leader epoch.
     package func handoverProgress(to next: PartitionState) -> HandoverProgress {
         // A write that began before the handover can still extend the log.
         let isWriting: Bool = tryFiles { _ in true } == nil
         return withReader { state, reader in
             guard state.handover.phase == .running, let end = reader?.endOffset else {
-                return HandoverProgress(isComplete: true)
+                return HandoverProgress(isSafe: true)
             }
             guard var progress = state.leader?.handoverProgress(to: next) else {
-                return HandoverProgress(position: end.value, isComplete: state.handover.isReleased)
+                return HandoverProgress(position: end.value, isSafe: state.handover.isReleased)
             }
-            if isWriting { progress.isComplete = false }
+            if isWriting { progress.isSafe = false }
             return progress
         }
     }

@@ -81,7 +81,10 @@ struct ReplicaState: Sendable {
         guard !isOffline, state.partitionEpoch > partitionEpoch || isRetry else { return 0 }
         defer { checkInvariants() }
         let (isNewEpoch, wasInSync) = (state.leaderEpoch > leaderEpoch, membership.isInSync)
-        if isNewEpoch { (leaderEpoch, hasResigned, handover) = (state.leaderEpoch, false, HandoverState()) }
+        if isNewEpoch {
+            (leaderEpoch, hasResigned) = (state.leaderEpoch, false)
+            handover.beginEpoch(asLeader: state.leader == broker)
+        }
         (partitionEpoch, self.broker, proposalInFlight) = (state.partitionEpoch, broker, nil)
         membership.update(to: state, on: broker, log: log, hasRemoteLog: tier.isUsed)
         let isElected = state.leader == broker && (!isLeader || isNewEpoch)

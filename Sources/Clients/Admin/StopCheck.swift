@@ -102,7 +102,9 @@ package struct StopCheck {
             found.append(
                 Finding(
                     code: "still_voter", message: "Node \(id) is a voter.",
-                    remedy: "Run 'needletail cluster remove-voter \(id)'."))
+                    remedy:
+                        "To keep the number of voters, first run 'needletail cluster add-voter' for a node that stays. "
+                        + "Then run 'needletail cluster remove-voter \(id)'."))
         }
         return found
     }

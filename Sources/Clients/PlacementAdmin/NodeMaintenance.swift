@@ -23,7 +23,9 @@ package struct NodeMaintenance {
         if check != .none {
             let survey = try StopSurvey(session, acceptsUnavoidable: check == .acceptingUnavoidable)
             let obstacles = survey.obstacles(toStopping: [[id]])
-            guard obstacles.isEmpty else { return .refused(obstacles) }
+            guard obstacles.isEmpty || survey.check.inMaintenance.contains(id) else {
+                return .refused(obstacles)
+            }
             (request.checksOthers, request.othersInMaintenance) = (true, survey.check.inMaintenance.sorted())
         }
         return .started(untilMs: try send(request).untilMs)

@@ -53,26 +53,30 @@ package struct VoterPlan {
             ($0.isControllerOnly ? 0 : 1, rackSize($0, among: staying), $0.id)
                 < ($1.isControllerOnly ? 0 : 1, rackSize($1, among: staying), $1.id)
         }
-        let weakest = voters.filter { $0.id != leader }.min {
-            ($0.health, -rackSize($0, among: voters), $0.id) < (
-                $1.health, -rackSize($1, among: voters), $1.id
-            )
+        func strength(_ member: Member) -> (Health, Int, Int, BrokerID) {
+            (member.health, member.isControllerOnly ? 1 : 0, -rackSize(member, among: voters), member.id)
         }
+        let weakest = voters.filter { $0.id != leader }.min { strength($0) < strength($1) }
+        let isStable: Bool = voters.count == seats && voters.allSatisfy { $0.health == .healthy }
         wanted = seats
         if voters.count < seats, let successor {
             change = Change(
                 id: successor.id, isAddition: true,
                 reason: "the quorum had \(voters.count) of its \(seats) voters")
         } else if let weakest, weakest.health == .lost, successor != nil || voters.count > seats {
-            change = Change(
-                id: weakest.id, isAddition: false,
-                reason: "it is lost, and another node can vote in its place")
+            let excess: String = "\(seats) voters survive as many failures as \(voters.count)"
+            let reason: String =
+                "it is lost, and " + (voters.count > seats ? excess : "another node can vote in its place")
+            change = Change(id: weakest.id, isAddition: false, reason: reason)
         } else if let weakest, voters.count > seats, recorded > 0 {
             change = Change(id: weakest.id, isAddition: false, reason: "another node has taken its place")
-        } else if let weakest, let successor, voters.count == seats, successor.rack != nil,
-            voters.allSatisfy({
-                $0.health == .healthy && $0.rack != nil && $0.isControllerOnly == successor.isControllerOnly
-            }),
+        } else if isStable, let successor, successor.isControllerOnly, weakest?.isControllerOnly == false,
+            voters.count(where: \.isControllerOnly) * 2 > seats
+        {
+            change = Change(
+                id: successor.id, isAddition: true, reason: "a broker had the vote of a controller")
+        } else if isStable, let weakest, let successor, successor.rack != nil,
+            voters.allSatisfy({ $0.rack != nil && $0.isControllerOnly == successor.isControllerOnly }),
             rackSize(successor, among: voters) + 1 < rackSize(weakest, among: voters)
         {
             let reason = "\(rackSize(weakest, among: voters)) of the \(seats) voters were in one rack"

@@ -159,6 +159,7 @@ package final class QuorumMember {
     /// - Returns: false when nobody waits for it any more.
     package func dialed(_ token: UInt64, _ connection: BrokerConnection) -> Bool {
         if lostBrokers.ended(token) != nil { return false }  // It lives.
+        if leadership.context.endpointChecks.dialEnded(token, isConnected: true) { return false }
         guard let address = links.dialed(token), replica.failure == nil else { return false }
         connection.isExemptFromIdle = true
         links.open(connection, dialed: address, voters: replica.voters, lineage)
@@ -166,6 +167,7 @@ package final class QuorumMember {
     }
 
     package func dialFailed(_ token: UInt64, _ failure: DialFailure) {
+        if leadership.context.endpointChecks.dialEnded(token, isConnected: false) { return }
         guard let id = lostBrokers.ended(token) else { return links.dialFailed(token, failure) }
         if failure.isRefused, !links.isLinked(to: id) { leadership.serving?.brokers.connectionRefused(by: id) }
     }

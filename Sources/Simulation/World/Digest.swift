@@ -13,18 +13,16 @@ package struct Digest: Hashable, Sendable, CustomStringConvertible {
 
     package mutating func mix(_ bytes: some Collection<UInt8>) {
         mix(bytes.count)
-        var word: UInt64 = 0
-        var filled = 0
-        for byte in bytes {
-            word = word << 8 | UInt64(byte)
-            filled += 1
-            if filled == 8 {
-                mix(word)
-                word = 0
-                filled = 0
+        // Word by word, because every byte on the network passes here, in unoptimized builds too.
+        Array(bytes).withUnsafeBytes { buffer in
+            var (position, word) = (0, UInt64(0))
+            while position + 8 <= buffer.count {
+                mix(UInt64(bigEndian: buffer.loadUnaligned(fromByteOffset: position, as: UInt64.self)))
+                position += 8
             }
+            for byte in buffer[position...] { word = word << 8 | UInt64(byte) }
+            mix(word)
         }
-        if filled > 0 { mix(word) }
     }
 
     package var description: String {

@@ -5,10 +5,12 @@ import threading
 import time
 from contextlib import contextmanager
 
-from Support.broker import eventually
+from Support.broker import eventually, free_port
 from Support.clients.http_api import API
 from Support.clients.librdkafka import Producer
-from Support.cluster import SHORT_WAITS, STEADY_ROLES, logged
+from Support.cluster import SHORT_WAITS, STEADY_ROLES, logged, metric
+from Support.formats.share_wire import call
+from Support.releases.stored_data import CLOSING_LOGS
 
 HEALING = {"balancer.mode": "repair", "balancer.interval.ms": 500, "balancer.broker.timeout.ms": 2000}
 SPREAD = [[1, 2, 3], [2, 3, 1], [3, 1, 2]] * 2
@@ -32,6 +34,13 @@ def leaders(cluster):
 
 def replicas(cluster):
     return [partition.replicas for partition in cluster.topics()["t"]]
+
+
+def prefer(server, order, partitions):
+    """Reorders the replicas of "t", and elects the first."""
+    moves = [{"partitionIndex": index, "replicas": order} for index in range(partitions)]
+    call(server, "AlterPartitionReassignments", 0, topics=[{"name": "t", "partitions": moves}])
+    call(server, "ElectLeaders", 2, topicPartitions=[{"topic": "t", "partitions": list(range(partitions))}])
 
 
 @contextmanager
@@ -98,7 +107,8 @@ def test_a_maintenance_moves_the_controller_expires_and_refuses_mistakes(new_clu
     cluster.tool(*start, controller, "--accept-unavoidable")
     eventually(lambda: cluster.leader().number != controller, 30)
     assert "node_in_maintenance" in cluster.tool("cluster", "status", "--json")
-    cluster.tool(*start, controller, "--force", "--for", "1s")
+    assert "units" in cluster.tool(*start, controller, "--for", "4", code=64)
+    cluster.tool(*start, controller, "--for", "1s")
     eventually(lambda: leaders(cluster) == [ids[0] for ids in SPREAD], 30)
     eventually(lambda: actions(cluster) == [("maintenance_expired", controller)])
 
@@ -115,6 +125,52 @@ def test_shutdowns_elections_and_drains_lose_no_acks_1_record(new_cluster):
             cluster.tool("topic", "elect", "t")
         cluster.tool("cluster", "drain", 2)
     assert states(cluster)[2] == "draining"
+
+
+def test_leader_changes_in_quick_succession_lose_no_acks_1_record(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    cluster.create("t", [[1, 2, 3]] * 4)
+    with losing_nothing(cluster):
+        for number in range(150):
+            prefer(cluster.servers[0], [(number + k) % 3 + 1 for k in range(3)], 4)
+            time.sleep(number % 5 / 100)
+
+
+def test_a_successor_that_pauses_is_waited_for(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    old, (successor, other) = cluster.leader(), cluster.followers()
+    cluster.create("t", [[old.number, successor.number, other.number]])
+    with losing_nothing(cluster):
+        successor.pause()
+        try:
+            # Enough to fill its socket.
+            producer = Producer({"bootstrap.servers": old.bootstrap, "acks": 1, "enable.idempotence": False})
+            for _ in range(30):
+                producer.produce("t", bytes(500_000))
+            assert producer.flush(30) == 0
+            prefer(old, [successor.number, old.number, other.number], 1)
+            time.sleep(2)
+        finally:
+            successor.resume()
+        eventually(lambda: leaders(cluster) == [successor.number])
+
+
+def test_an_idle_partition_with_a_closed_log_changes_its_leader_at_once(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES | CLOSING_LOGS).start()
+    cluster.create("t", [[1, 2, 3]])
+    cluster.write("t", {0: [b"before"]})
+    eventually(lambda: all(metric(server, "broker_logs_closed") for server in cluster.servers), 90, 0.5)
+    prefer(cluster.servers[0], [2, 1, 3], 1)
+    # A follower that misses the old leader's refusal waits for 5 s.
+    topics = [{"name": "t", "partitions": [{"partitionIndex": 0, "timestamp": -1}]}]
+
+    def has_role():
+        response = call(cluster.servers[1], "ListOffsets", 7, replicaId=-1, topics=topics)
+        return response["topics"][0]["partitions"][0]["errorCode"] == 0
+
+    began = time.monotonic()
+    eventually(has_role)
+    assert time.monotonic() - began < 4
 
 
 def test_a_successor_that_hangs_delays_a_handover_briefly_and_is_reported(new_cluster):
@@ -142,7 +198,7 @@ def test_lost_voters_are_replaced_one_after_the_other(new_cluster):
     for lost, voters in (2, [1, 3, 4]), (3, [1, 4, 5]):
         cluster.servers[lost - 1].kill()
         eventually(lambda expected=voters: sorted(cluster.voters()) == expected, 60)
-        eventually(lambda gone=lost: all(gone not in ids for ids in replicas(cluster)) or gone == 3, 60)
+        eventually(lambda gone=lost: all(gone not in ids for ids in replicas(cluster)), 60)
     cluster.write("t", dict.fromkeys(range(6), [b"with three of five"]))
     assert states(cluster) == {1: "active", 2: "lost", 3: "lost", 4: "active", 5: "active"}
     eventually(lambda: ("voter_added", 5) in actions(cluster))
@@ -150,8 +206,7 @@ def test_lost_voters_are_replaced_one_after_the_other(new_cluster):
         ("node_lost", 2), ("voter_removed", 2), ("voter_added", 4),
         ("node_lost", 3), ("voter_removed", 3), ("voter_added", 5),
     ]
-    [plan] = rows(cluster, "plan")
-    assert "network fault" in plan["pausedBecause"]
+    [plan] = eventually(lambda: [plan for plan in rows(cluster, "plan") if not plan["moves"]], 30)
     api = API(cluster.servers[0].http_port)
     assert api.get("cluster/nodes")["items"] == rows(cluster, "nodes") and api.get("cluster/plan") == plan
     assert api.get("cluster/actions")["items"] == rows(cluster, "actions")
@@ -160,6 +215,20 @@ def test_lost_voters_are_replaced_one_after_the_other(new_cluster):
     cluster.tool("cluster", "unregister", 3)
     eventually(lambda: states(cluster) == {1: "active", 2: "active", 3: "retired", 4: "active", 5: "active"})
     assert sorted(cluster.voters()) == [1, 4, 5]
+
+
+def test_a_node_with_an_unreachable_controller_listener_gets_no_vote(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES | HEALING).start()
+    hidden = cluster.add()
+    listeners = f"PLAINTEXT://{hidden.bootstrap},CONTROLLER://{hidden.host}:{free_port()}"
+    hidden.properties["advertised.listeners"] = listeners
+    hidden.start(40)
+    cluster.followers()[0].stop()
+    eventually(lambda: any(logged(server, "cannot become a voter") for server in cluster.running), 30)
+    assert sorted(cluster.voters()) == [1, 2, 3]
+    assert "no_voter_candidate" in cluster.tool("cluster", "status", "--json", code=1)
+    cluster.add().start(40)
+    eventually(lambda: 5 in cluster.voters() and len(cluster.voters()) == 3, 30)
 
 
 def test_an_unregistered_voters_seat_is_filled_but_not_a_removed_one(new_cluster):

@@ -4,37 +4,44 @@ import Metadata
 import Partitions
 import Vocabulary
 
-/// Delays a planned leader change until the in-sync replicas have the old leader's whole log. Otherwise its successor
-/// would lack records that were acknowledged with acks=1, and every replica would truncate them.
+/// Delays a planned leader change until the successor has the old leader's whole log. Otherwise it would lack records
+/// that were acknowledged with acks=1, and every replica would truncate them.
 ///
 /// The controller commits the change as usual. The old leader then pauses its writes, and takes its new role when the
 /// followers have caught up. A follower takes its own once the old leader refuses a fetch. To every other part of the
 /// cluster, these brokers merely apply the metadata late, which they may do anyway.
+///
+/// A successor that hangs is fenced or demoted meanwhile, and the handover continues to the controller's next choice.
 struct Handovers {
     private struct Handover {
         let partition: Partition
         let from: BrokerID
-        let deadline: Instant
+        let began: Instant
         var next: PartitionState
         var position: Int64 = -1
-        var progressedAt: Instant
     }
 
     private static let checkMs: Int64 = 2
     /// Lengthens the interval when very many partitions change their leaders.
     private static let partitionsPerMs: Int = 500
-    /// A replica that does not advance for this long has failed, and the change goes ahead.
-    private static let stallMs: Int64 = 1000
+    /// How long writes wait for followers other than the successor.
+    private static let followerWaitMs: Int64 = 1000
+    /// A peer that advances in no partition for this long has failed. It exceeds the default session timeout, so that
+    /// the controller usually decides first.
+    private static let stallMs: Int64 = 5000
 
     private let loop: ControlEnvironment
     private var running: [TopicIDPartition: Handover] = [:]
+    private var starting: [(partition: Partition, deadline: Instant)] = []
+    /// By peer, because a busy one serves its partitions in turn.
+    private var progressedAt: [BrokerID: Instant] = [:]
     private var nextCheck: Instant = .distantFuture
     private var warning: RepeatedLine = RepeatedLine()
 
     init(loop: ControlEnvironment) { self.loop = loop }
 
-    var isEmpty: Bool { running.isEmpty }
-    var nextWake: Instant? { isEmpty ? nil : nextCheck }
+    var isRunning: Bool { !running.isEmpty }
+    var nextWake: Instant? { running.isEmpty && starting.isEmpty ? nil : nextCheck }
 
     /// Begins or continues a handover, if `state` needs one. `takeEnded` returns it later.
     mutating func delays(_ state: PartitionState, of partition: Partition) -> Bool {
@@ -50,49 +57,63 @@ struct Handovers {
             !TopicName.isInternal(partition.id.topic), !Canary.skipsHandover.isChosen,
             partition.beginHandover()
         else { return false }
-        running[partition.key] = Handover(
-            partition: partition, from: from,
-            deadline: loop.now.adding(milliseconds: QuorumShared.handoverMaxMs), next: state,
-            progressedAt: loop.now)
+        running[partition.key] = Handover(partition: partition, from: from, began: loop.now, next: state)
         nextCheck = loop.now
         return true
     }
 
+    /// Call after a replica has taken a role.
+    mutating func roleChanged(of partition: Partition) {
+        guard !partition.finishStart(force: false) else { return }
+        starting.append((partition, loop.now.adding(milliseconds: Self.followerWaitMs)))
+        nextCheck = min(nextCheck, loop.now.adding(milliseconds: Self.checkMs))
+    }
+
     /// Whether a working leader is being replaced. The controller removes a failed one from the ISR, and does so
-    /// before it records the fencing.
+    /// before it records the fencing. A successor of an older release would not wait.
     private func isPlanned(_ state: PartitionState, from: BrokerID) -> Bool {
-        guard state.leader != .none, state.leader != from, let broker = loop.image.brokers[from],
-            !broker.isFenced, loop.image.demotions[from]?.impairsService != true
+        guard state.leader != from, let broker = loop.image.brokers[from], !broker.isFenced,
+            loop.image.demotions[from]?.impairsService != true,
+            let levels = loop.image.brokers[state.leader]?.features.first(where: {
+                $0.name == MetadataVersion.feature
+            }),
+            levels.max >= MetadataVersion.nodeStates.rawValue
         else { return false }
         return state.isr.contains(from) || !state.replicas.contains(from) || broker.isShuttingDown
     }
 
     /// The states that may now be applied.
     mutating func takeEnded() -> [(partition: Partition, state: PartitionState)] {
-        guard !isEmpty, loop.now >= nextCheck else { return [] }
+        guard let nextWake, loop.now >= nextWake else { return [] }
+        let now: Instant = loop.now
+        starting.removeAll { $0.partition.finishStart(force: now >= $0.deadline) }
         var ended: [(partition: Partition, state: PartitionState)] = []
-        for (key, var handover) in running.sorted(by: { $0.key < $1.key }) {
+        for (key, handover) in running.sorted(by: { $0.key < $1.key }) {
             let progress = handover.partition.handoverProgress(to: handover.next)
+            let peer: BrokerID = handover.from == loop.nodeID ? handover.next.leader : handover.from
             if progress.position != handover.position {
-                (handover.position, handover.progressedAt) = (progress.position, loop.now)
+                running[key]?.position = progress.position
+                progressedAt[peer] = now
             }
-            let limit = min(handover.deadline, handover.progressedAt.adding(milliseconds: Self.stallMs))
-            if !progress.isComplete, loop.now < limit, isPlanned(handover.next, from: handover.from) {
-                running[key] = handover
-                continue
-            }
+            let ageMs: Int64 = now.milliseconds(since: handover.began)
+            let isDone: Bool = progress.isSafe && (!progress.awaitsFollowers || ageMs >= Self.followerWaitMs)
+            let isOverdue: Bool =
+                ageMs >= QuorumShared.handoverMaxMs
+                || now.milliseconds(since: progressedAt[peer] ?? now) >= Self.stallMs
+            guard isDone || isOverdue || !isPlanned(handover.next, from: handover.from) else { continue }
             if progress.risksRecords { warnOfLoss(in: handover) }
             handover.partition.endHandover()
             running[key] = nil
             ended.append((handover.partition, handover.next))
         }
-        nextCheck = loop.now.adding(
-            milliseconds: max(Self.checkMs, Int64(running.count / Self.partitionsPerMs)))
+        if running.isEmpty { progressedAt = [:] }
+        nextCheck = now.adding(
+            milliseconds: max(Self.checkMs, Int64((running.count + starting.count) / Self.partitionsPerMs)))
         return ended
     }
 
     private mutating func warnOfLoss(in handover: Handover) {
-        guard handover.next.leader != loop.nodeID, let count = warning.occurred(at: loop.now) else { return }
+        guard let count = warning.occurred(at: loop.now) else { return }
         loop.log(
             .warning, "The new leader did not catch up in time; records written with acks=1 may be lost.",
             handover.partition.id.logFields + [("leader", "\(handover.next.leader)"), ("count", "\(count)")])

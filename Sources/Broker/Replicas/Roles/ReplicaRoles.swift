@@ -31,7 +31,7 @@ package final class ReplicaRoles: LoopService {
 
     /// Calls `action` once every committed leader change has taken effect here.
     func whenSettled(_ action: @escaping () -> Void) {
-        if loop.phase != .serving || handovers.isEmpty && !topics.hasChanges { return action() }
+        if loop.phase != .serving || !handovers.isRunning && !topics.hasChanges { return action() }
         loop.after(ms: BusyPartitions.retryMs) { [unowned self] in whenSettled(action) }
     }
 
@@ -55,6 +55,7 @@ package final class ReplicaRoles: LoopService {
             return busy.deferState(state, of: partition)
         }
         loop.wake(loops, for: partition)
+        handovers.roleChanged(of: partition)
         if let truncation {
             demoted.truncate(partition, to: truncation, in: state.leaderEpoch) { [unowned self] in
                 if let state = loop.image.partitions[partition.key] { assign(state, to: partition) }

@@ -51,7 +51,7 @@ package struct NodeTable: Hashable, Sendable {
     package static let actionsMax: Int = 100
     private static let retiredMax: Int = 20
     /// The balancer starts a few moves at a time, which would otherwise displace all other actions.
-    private static let mergeMs: Int64 = 600_000
+    private static let mergeMs: Int64 = 3_600_000
 
     package private(set) var marks: [BrokerID: NodeMark] = [:]
     package private(set) var offers: [BrokerID: VoterOffer] = [:]
@@ -74,15 +74,14 @@ package struct NodeTable: Hashable, Sendable {
             for (_, old) in retired.sorted(by: { $0 < $1 }).dropLast(Self.retiredMax) { marks[old] = nil }
         case .offered(let id, let offer): offers[id] = offer
         case .votersWanted(let count): wantedVoters = count
-        case .acted(var action):
-            if let last = actions.last, action.partitions > 0, last.code == action.code,
+        case .acted(let action):
+            // The entry keeps its first time, so that replaying a snapshot merges nothing more.
+            guard let last = actions.last, action.partitions > 0, last.code == action.code,
                 last.reason == action.reason,
                 action.time.milliseconds - last.time.milliseconds < Self.mergeMs
-            {
-                action.partitions = Int32(
-                    clamping: Int64(action.partitions) + Int64(actions.removeLast().partitions))
-            }
-            actions = actions.suffix(Self.actionsMax - 1) + [action]
+            else { return actions = actions.suffix(Self.actionsMax - 1) + [action] }
+            actions[actions.count - 1].partitions = Int32(
+                clamping: Int64(action.partitions) + Int64(last.partitions))
         }
     }
 

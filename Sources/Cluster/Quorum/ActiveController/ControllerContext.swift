@@ -22,6 +22,7 @@ final class ControllerContext {
     let state: ClusterState
     let replica: LogReplica
     let turn: LoopTurn
+    let endpointChecks: EndpointChecks
     var pacing: Pacing = Pacing()
     private(set) var absences: NodeAbsences = NodeAbsences()
 
@@ -34,6 +35,7 @@ final class ControllerContext {
     ) {
         (config, clusterID, turn) = (broker.config, broker.clusterID, replica.turn)
         self.bootstrapUsers = bootstrapUsers
+        endpointChecks = EndpointChecks(turn: replica.turn)
         self.state = state
         self.replica = replica
     }

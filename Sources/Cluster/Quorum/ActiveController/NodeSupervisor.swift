@@ -55,10 +55,8 @@ final class NodeSupervisor: ControllerPart {
                 )
             ])
         }
-        guard now >= nextQuorumChange, voters.isIdle, !handOverQuorum(),
-            state.metadata.configs.healsAutomatically
-        else { return }
-        keepVoters(awayMs)
+        guard now >= nextQuorumChange, voters.isIdle, !handOverQuorum() else { return }
+        if state.metadata.configs.healsAutomatically { keepVoters(awayMs) } else { voters.recordWanted(0) }
     }
 
     private func propose(_ records: [MetadataRecord]) {
@@ -116,13 +114,29 @@ final class NodeSupervisor: ControllerPart {
 
     private func keepVoters(_ awayMs: [BrokerID: Int64]) {
         let all: [ReplicaStatus] = replica.raft.replicas
-        let observers = all.filter {
-            replica.voters.voter($0.key.id) == nil && image.nodes.offers[$0.key.id] != nil && isCurrent($0)
+        func makePlan(with observers: [ReplicaStatus]) -> VoterPlan {
+            VoterPlan(
+                voters: all.filter(\.isVoter).map { member($0, awayMs: awayMs[$0.key.id]) },
+                observers: observers.map { member($0, awayMs: nil) }, leader: config.nodeID,
+                wanted: Int(image.nodes.wantedVoters))
         }
-        let plan = VoterPlan(
-            voters: all.filter(\.isVoter).map { member($0, awayMs: awayMs[$0.key.id]) },
-            observers: observers.map { member($0, awayMs: nil) }, leader: config.nodeID,
-            wanted: Int(image.nodes.wantedVoters))
+        var observers = all.filter { status in
+            guard replica.voters.voter(status.key.id) == nil, let offer = image.nodes.offers[status.key.id]
+            else { return false }
+            // A copied configuration file could name a voter's address, which would pass the check below.
+            return isCurrent(status)
+                && !replica.voters.voters.contains { $0.host == offer.host && $0.port == offer.port }
+        }
+        if makePlan(with: observers).change != nil {
+            let checks: [Bool?] = observers.map { status in
+                image.nodes.offers[status.key.id].flatMap {
+                    context.endpointChecks.isReachable(status.key.id, at: $0)
+                }
+            }
+            if checks.contains(nil) { return }
+            observers = zip(observers, checks).filter { $1 == true }.map(\.0)
+        }
+        let plan = makePlan(with: observers)
         voters.recordWanted(plan.wanted)
         guard let change = plan.change else { return }
         let event: RaftEvent

@@ -104,9 +104,11 @@ package final class VoterChanges: ControllerPart {
         change(.removeVoter(voter.key), unregistering: id, for: requester)
     }
 
-    /// An explicit removal lowers the number of voters, so the controller fills no seat afterwards.
+    /// An explicit removal lowers the number of voters, so the controller fills no seat afterwards. A voter that
+    /// moves its vote to a new disk is connected with that one.
     func remove(_ key: ReplicaKey, for requester: Asker) {
-        if pendingChange == nil, replica.voters.contains(key) { recordWanted(0) }
+        let hasNewDisk: Bool = replica.raft.replicas.contains { $0.key.id == key.id && $0.key != key }
+        if pendingChange == nil, replica.voters.contains(key), !hasNewDisk { recordWanted(0) }
         change(.removeVoter(key), for: requester)
     }
 

@@ -91,6 +91,15 @@ struct ReplicaCountGoal: Goal {
             }) {
                 return ("\(failure): no eligible broker has enough free space", UnmetGoal.addSpace)
             }
+            if let excluded = layout.nodes.indices.first(where: {
+                layout.scope.excluded.contains(layout.nodes[$0].id) && !layout.nodes[$0].isLeaving
+                    && !layout.isPresent(replica, on: $0)
+            }) {
+                return (
+                    "\(failure): broker \(layout.nodes[excluded].id) is in maintenance, demoted or being drained",
+                    "run 'needletail cluster status', and wait until that has ended"
+                )
+            }
             if let factor {
                 return (
                     "\(failure): fewer than \(factor) brokers are running and not cordoned",

@@ -104,15 +104,13 @@ package struct BalanceFindings: Sendable {
                 "Node \(id) is in maintenance, so it keeps its replicas while it is stopped.",
                 "When the work is done, run 'needletail cluster maintenance end \(id)'.")
         }
-        let hasSuccessor: Bool = image.nodes.offers.keys.contains {
-            !voters.contains($0) && image.state(ofNode: $0) == .active && image.node($0)?.isActive == true
+        guard policy.mode != "off", let id = image.nodes(in: .lost).first(where: voters.contains) else {
+            return
         }
-        guard policy.mode != "off", !hasSuccessor,
-            let id = image.nodes(in: .lost).first(where: voters.contains)
-        else { return }
         add(
-            "no_voter_candidate", "Voter \(id) is lost, and no other node can take its vote.",
-            "Start a node that has controller in process.roles, and a controller listener.")
+            "no_voter_candidate", "Voter \(id) is lost, and no other node has taken its vote.",
+            "Start a node that has controller in process.roles, and a controller listener that the voters can reach."
+        )
     }
 
     private mutating func checkThrottles(_ model: ClusterModel, _ image: ClusterImage) {

@@ -47,9 +47,14 @@ package struct BalancerPolicy: Sendable {
                 "Run 'needletail cluster upgrade --finalize' when it is complete."
             )
         }
-        guard stopped.count > 1, stopped.count * 3 >= image.brokers.count else { return nil }
+        guard stopped.count > 1 else { return nil }
+        // A broker whose replicas were all replaced must not block the next repair.
+        let replaced: Int = lost.count { id in !image.partitions.values.contains { $0.replicas.contains(id) }
+        }
+        let (away, all) = (stopped.count - replaced, image.brokers.count - replaced)
+        guard away > 1, away * 3 >= all else { return nil }
         return (
-            "\(stopped.count) of \(image.brokers.count) brokers are away, which suggests a network fault",
+            "\(away) of \(all) brokers are away, which suggests a network fault",
             "Bring them back, or drain and unregister those that are permanently gone."
         )
     }

@@ -29,8 +29,8 @@ package struct MovePace {
         let usual: Double = usualMs ?? latencyMs
         if latencyMs <= Self.tolerance * usual + Self.marginMs {
             usualMs = usual - max(0, usual - latencyMs) / 30
-            // A rate that is not used would take long to come down.
-            bytesPerSecond = max(floor, min(rate + min(rate / 4, .max - rate), 2 * sent))
+            // A rate that is not used does not rise.
+            bytesPerSecond = max(floor, rate, min(rate + min(rate / 4, .max - rate), 2 * sent))
         } else {
             // The latency that remains at the floor is not caused by the copies.
             usualMs = rate <= floor ? usual + (latencyMs - usual) / 4 : usual

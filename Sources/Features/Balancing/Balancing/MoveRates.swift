@@ -50,12 +50,12 @@ package enum MoveRates {
                 continue
             }
             let related = links.keys.filter { $0.task == link.task }
-            let sharing = max(
-                related.count { $0.leader == leader }, related.count { $0.follower == link.follower })
+            let own: Int = related.count { $0.leader == leader }
+            let sharing = max(own, related.count { $0.follower == link.follower })
             let ceiling = intent.bytesPerSecond.map {
                 allowance($0 / Int64(sharing), for: moves, writes: writes)
             }
-            let paced = pace.map { adding(writes, of: moves, to: $0 / Int64(sharing)) }
+            let paced = pace.map { adding(writes, of: moves, to: $0 / Int64(own)) }
             shares[link] = (min(ceiling ?? .max, paced ?? .max), moves.map(\.partition))
         }
         return shares

@@ -20,7 +20,7 @@ extension DescribeNodesResponse {
                 nodeId: id.value, state: state.rawValue, sinceMs: mark?.since.milliseconds ?? -1,
                 untilMs: mark?.until.milliseconds ?? -1, rack: node?.rack, isRunning: node?.isFenced == false,
                 isBroker: image.brokers[id] != nil, isVoter: voters.contains(id),
-                mayVote: voters.contains(id) || image.nodes.offers[id] != nil)
+                mayVote: voters.contains(id) || node?.isFenced == false && image.nodes.offers[id] != nil)
         }
         actions = image.nodes.actions.map {
             DescribedAction(

@@ -35,8 +35,8 @@ struct MaintenanceStart: ParsableCommand {
     @Argument(help: "The node's id.") var id: Int32
     @Option(
         name: .customLong("for"),
-        help: ArgumentHelp("End it after this time, at most 30d. (default: 2h)", valueName: "time"))
-    var duration: TimeSpan?
+        help: ArgumentHelp("End it after this time, such as 30m or 4h, and at most 30d.", valueName: "time"))
+    var duration: String = "2h"
     @Flag(
         help:
             "Accept outages that a healthy cluster would have too, such as that of a topic with one replica.")
@@ -46,11 +46,17 @@ struct MaintenanceStart: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let maintenance = NodeMaintenance(of: id, try AdminSession(connection))
+        // A bare number would mean seconds, which nobody means here.
+        guard duration.last?.isNumber == false, let span = TimeSpan(argument: duration) else {
+            throw ValidationError("--for needs a number and one of the units \(TimeSpan.unitNames).")
+        }
+        let session = try AdminSession(connection)
+        _ = try session.describeNodeStates()  // Explains an older release.
+        let maintenance = NodeMaintenance(of: id, session)
         let check: NodeMaintenance.Check = force ? .none : acceptUnavoidable ? .acceptingUnavoidable : .strict
         let outcome: NodeMaintenance.Start
         do {
-            outcome = try maintenance.start(forMs: duration?.milliseconds ?? 7_200_000, check: check)
+            outcome = try maintenance.start(forMs: span.milliseconds, check: check)
         } catch let denied as StatusSurvey.Denied {
             throw Failure.failed(brokerProblem(denied.code, nil, needs: "describe on the cluster"))
         }
@@ -99,7 +105,7 @@ struct MaintenanceEnd: ParsableCommand {
 
     func run() throws {
         let session = try AdminSession(connection)
-        let nodes = try session.call(DescribeNodesRequest()).nodes
+        let nodes = try session.describeNodeStates().nodes
         let wasInMaintenance: Bool = nodes.contains { $0.nodeId == id && $0.state == "maintenance" }
         let maintenance = NodeMaintenance(of: id, session)
         try maintenance.end()

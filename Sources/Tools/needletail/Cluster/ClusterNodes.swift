@@ -23,7 +23,7 @@ struct ClusterNodes: ParsableCommand {
     @Flag(help: "Print one line of JSON per node.") var json: Bool = false
 
     func run() throws {
-        let nodes = try describeNodes(connection).nodes
+        let nodes = try AdminSession(connection).describeNodeStates().nodes
         if json { return nodes.forEach { print($0.json) } }
         func time(_ milliseconds: Int64) -> String {
             milliseconds < 0 ? "-" : utcText(milliseconds: milliseconds)
@@ -56,7 +56,7 @@ struct ClusterPlan: ParsableCommand {
     @Flag(help: "Print JSON.") var json: Bool = false
 
     func run() throws {
-        let plan = try describeNodes(connection, includePlan: true)
+        let plan = try AdminSession(connection).describeNodeStates(includePlan: true)
         if json { return print(plan.planJSON) }
         print("mode        \(plan.mode)\(plan.pauseReason.map { ", paused because \($0)" } ?? "")")
         print("moves       \(count(Int(plan.totalMoves), "partition")), \(sizeText(plan.totalBytes)) to copy")
@@ -89,7 +89,7 @@ struct ClusterActions: ParsableCommand {
     @Flag(help: "Print one line of JSON per action.") var json: Bool = false
 
     func run() throws {
-        let actions = try describeNodes(connection).actions
+        let actions = try AdminSession(connection).describeNodeStates().actions
         if json { return actions.forEach { print($0.json) } }
         if actions.isEmpty { return print("no automatic actions are on record") }
         printTable(
@@ -103,10 +103,15 @@ struct ClusterActions: ParsableCommand {
     }
 }
 
-private func describeNodes(_ connection: ConnectionOptions, includePlan: Bool = false) throws
-    -> DescribeNodesResponse
-{
-    let response = try AdminSession(connection).call(DescribeNodesRequest(includePlan: includePlan), to: .any)
-    try ClientError.check(response.errorCode)
-    return response
+extension AdminSession {
+    func describeNodeStates(includePlan: Bool = false) throws -> DescribeNodesResponse {
+        do {
+            let response = try call(DescribeNodesRequest(includePlan: includePlan), to: .any)
+            try ClientError.check(response.errorCode)
+            return response
+        } catch ClientError.unsupported {
+            throw Failure.failed(
+                "this needs Needletail brokers that support metadata.version 18; upgrade them first")
+        }
+    }
 }

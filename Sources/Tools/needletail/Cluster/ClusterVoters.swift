@@ -95,7 +95,8 @@ struct ClusterRemoveVoter: ParsableCommand {
         commandName: "remove-voter", abstract: "Remove a broker or a controller from the quorum's voters.",
         discussion: """
             A running broker continues as an observer. Remove a voter that is permanently gone, because it \
-            still counts toward the size of the majority.
+            still counts toward the size of the majority. In the automatic balancer modes, a running broker can get \
+            the vote back if that spreads the voters over more racks; cordon it to prevent that.
 
             Examples:
               needletail cluster remove-voter 2

@@ -179,7 +179,7 @@ struct TopicElect: ParsableCommand {
         let expected: [ErrorCode] = [.none, .electionNotNeeded] + (skipUnavailable ? [.preferredLeaderNotAvailable] : [])
         let failed = answers.count { !expected.contains(.of($0.1.errorCode)) }
         if failed > 0 {
-            throw Failure.failed("the election failed for \(count(failed, "partition")); run 'needletail cluster status' to find replicas that are down, demoted or out of sync. A disk that was slow gets no leaderships for 30 s")
+            throw Failure.failed("the election failed for \(count(failed, "partition")); run 'needletail cluster status' to find replicas that are down, demoted, in maintenance or out of sync. A disk that was slow gets no leaderships for 30 s")
         }
     }
 }

@@ -153,6 +153,21 @@ final class ExecutorTests {
         #expect(rates(4000) == [2070, 2070])
     }
 
+    @Test func `leaders that fill one broker share its ceiling, but each has its own pace`() throws {
+        try run(.createTopics([NewTopic(name: "u", assignments: [(0, [2, 1])])], validateOnly: false))
+        try startMove(to: [1, 3])
+        var step = BalancerStep(state)
+        step.started = [
+            ReplicaMove(
+                TopicPartition(topic: "u", partition: 0), from: [2, 1], to: [2, 3], bytes: 1, goal: .bytes)
+        ]
+        try run(.balancer(.step(step)))
+        let rates = [300, 900].map {
+            MoveRates.shares(of: 1, in: image, pace: $0) { _ in 0 }.values.map(\.bytesPerSecond)
+        }
+        #expect(rates == [[300], [500]])
+    }
+
     @Test func `a repair is undone once the lost broker is in sync again`() throws {
         try run(.fenceBroker(1, epoch: epoch(1)))
         var step = BalancerStep(state)
@@ -338,6 +353,7 @@ final class ExecutorTests {
             policy([2: .max]).automaticIntent != nil && policy([2: .max]).scope(of: .automatic).leaving == [2]
         )
         #expect(policy([2: .max, 3: 0]).automaticIntent == nil)
+        #expect(policy([4: .max, 2: 0]).automaticIntent != nil, "broker 4 has no replicas")
         controller.replay(
             .featureSet(name: MetadataVersion.feature, level: MetadataVersion.latest.rawValue - 1),
             at: image.lastOffset + 1)

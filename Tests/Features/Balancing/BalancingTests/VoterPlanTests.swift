@@ -62,6 +62,13 @@ struct VoterPlanTests {
         #expect(steps(controllers + brokers, voters: 3) == ([], 0))
     }
 
+    @Test func `a controller gets its vote back from a broker`() {
+        let (first, second) = (Member(1, isControllerOnly: true), Member(2, isControllerOnly: true))
+        let returned = Member(3, isControllerOnly: true)
+        #expect(steps([first, second, Member(7), returned], voters: 3) == (["+3", "-7"], 0))
+        #expect(steps([first, Member(7), Member(8), returned], voters: 3) == ([], 0))
+    }
+
     @Test func `every plan for five nodes ends, with three voters and no fewer healthy ones`() {
         let healths: [VoterPlan.Health] = [.healthy, .unreliable, .lost]
         for number in 0..<81 * 256 {
