@@ -36,10 +36,12 @@ final class HistoryScenario {
     }
 
     func run() {
+        if options.fullPercent > 0 { limitDisks() }
         createTopics()
         let clients: [KafkaClient] = (0..<2).map { _ in cluster.addKafkaClient(drivenBy: producer) }
         for client in clients { client.start() }
-        if options.fullPercent > 0 { limitDisks() }
+        // The logs grow to their full size.
+        if options.fullPercent > 0 { cluster.run(forMs: HistoryOptions.dayMs) }
         for episode in options.episodes where world.failure == nil {
             world.note(.world, "EPISODE:", text: episode.rawValue)
             let acknowledged: Int = producer.acknowledgedCount
@@ -66,14 +68,9 @@ final class HistoryScenario {
         awaitHealth()
     }
 
-    /// Sizes the disks by the most that one has held. Without automatic moves, none would fill.
+    /// The logs take about 5,000 batches over all brokers, so without automatic moves no disk would fill.
     private func limitDisks() {
-        var peak: Int64 = 0
-        for _ in 0..<3 * HistoryOptions.dayMs / 250 {
-            cluster.run(forMs: 250)
-            peak = cluster.nodes.reduce(peak) { max($0, $1.disks[1].usedBytes) }
-        }
-        world.note(.world, "peak bytes on a disk", Int(peak))
+        let peak = Int64(5000 * options.batchBytes / cluster.nodes.count)
         for node in cluster.nodes {
             node.disks[1].setCapacity(peak * 100 / options.fullPercent)
             node.didLog = { [world, number = node.number] message in

@@ -35,7 +35,7 @@ from Support.servers.secured import SecuredCluster, password
 ASSETS = ROOT / "Sources/Server/CAssets/console"
 MARKUP = "<img src=x onerror=alert(1)><b>\"'&amp;"
 HOUR_AGO = int(time.time() - 3600) * 1000
-SECTIONS = ["topics", "groups", "queues", "transactions", "brokers", "clients", "reassignments", "znodes"]
+SECTIONS = ["topics", "groups", "queues", "transactions", "brokers", "clients", "reassignments", "healing", "znodes"]
 SECTIONS += ["schemas", "users", "acls", "quotas"]
 # The lowest contrast ratio of any text on the page, by WCAG's formula.
 LOWEST_CONTRAST = """() => {
@@ -826,6 +826,21 @@ def test_a_broker_is_cordoned_and_drained_as_planned(new_console, new_cluster):
     console.expect_rows("Reassignments", ["Topic", "Partition"], [("moved", 0)])
     console.expect_text("2 adding")
     console.expect_text("3 removing")
+
+
+def test_the_healing_page_shows_a_lost_broker_and_its_repair(new_console, new_cluster):
+    slow_repair = {"balancer.mode": "repair", "balancer.interval.ms": 500, "balancer.max.bytes.per.second": 1}
+    cluster = new_cluster(3, slow_repair | {"balancer.broker.timeout.ms": 1000}).start()
+    cluster.create("repaired", [[1, 3]])
+    cluster.write("repaired", {0: [bytes(500_000)] * 60})
+    cluster.servers[2].stop()
+    console = new_console(cluster.servers[0])
+    console.open("healing")
+    console.expect_rows("Nodes", ["Node", "State"], [(1, "Active"), (2, "Active"), (3, "Lost")])
+    console.expect_rows("Moves", ["Topic", "Replicas", "State"], [("repaired", "1, 3 → 1, 2", "Moving")])
+    console.expect_rows(
+        "Automatic actions", ["Action", "Subject"], [("Moves started", "1 partition"), ("Node lost", "Node 3")]
+    )
 
 
 # --- authentication ---

@@ -158,6 +158,8 @@ def test_acls_and_the_audit_log_apply_across_brokers(cluster):
         assert alice.send("GET", path).status == 403, path
     for path in ["traffic", "clients", "topics/open/clients", "znodes", "users", "acls", "quotas", "reassignments"]:
         assert alice.send("GET", path).status == 403, path
+    for path in ["cluster/nodes", "cluster/plan", "cluster/actions"]:
+        assert alice.send("GET", path).status == 403, path
     assert alice.send("POST", "topics/secret/records", RECORD).status == 403
     assert alice.send("DELETE", "topics/open").status == 403
     assert alice.send("POST", "brokers/2/drain", {}).status == 403
