@@ -38,6 +38,11 @@ final class DailyProducer: ClientDriver {
             topic: target.topic, batches: [(target.partition, builder.finish())], timeoutMs: 2000)
         request.acks = 1
         client.ask(request, version: 12, at: leader, patienceMs: 3000) { [self] response in
+            if response.responses.first?.partitionResponses.first?.errorCode
+                == ErrorCode.kafkaStorageError.rawValue
+            {
+                world.fail("no write fails for lack of space", "\(target) on \(leader)")
+            }
             guard let result = response.responses.first?.partitionResponses.first, result.errorCode == 0
             else { return }
             acknowledgedCount += 1

@@ -23,15 +23,17 @@ package struct HistoryOptions: Sendable {
     var episodes: [Episode] = []
     var brokers: Int = 5
     var hasRacks: Bool = false
-    /// How full the disks are at their peak, before any loss.
-    var fullPercent: Int64 = 70
-    var batchBytes: Int = 16 << 10
+    /// How full the disks are on average, before any loss. Peaks are about a quarter higher.
+    var fullPercent: Int64 = 0
+    var batchBytes: Int = 6 << 10
 
     static func drawn(seed: UInt64) -> HistoryOptions {
         var (options, random) = (HistoryOptions(), SeededGenerator(seed: seed ^ 0x4157_0F1E))
         options.episodes = (Episode.allCases + [.loss]).shuffled(using: &random)
-        (options.brokers, options.hasRacks) = (random.pick(5, 6), random.once(in: 2))
-        options.fullPercent = random.pick(50, 65, 75)
+        options.brokers = random.pick(5, 6)
+        // With five, the only broker of the third rack would hold every partition.
+        options.hasRacks = options.brokers == 6 && !random.once(in: 3)
+        options.fullPercent = random.pick(45, 55, 60)
         return options
     }
 
@@ -62,7 +64,7 @@ extension SimulationOptions {
             "log.segment.delete.delay.ms": "0", "log.scrub.interval.ms": "3600000",
             "log.dir.slow.sync.ms": "500",
             "log.dir.min.free.bytes": "65536", "log.dir.throttle.free.bytes": "131072",
-            "log.journal.max.bytes": "1048576",
+            "log.journal.max.bytes": "1048576", "replica.fetch.max.bytes": "131072",
         ]
     }
 }

@@ -41,7 +41,7 @@ final class HistoryScenario {
         let clients: [KafkaClient] = (0..<2).map { _ in cluster.addKafkaClient(drivenBy: producer) }
         for client in clients { client.start() }
         // The logs grow to their full size.
-        if options.fullPercent > 0 { cluster.run(forMs: HistoryOptions.dayMs) }
+        if options.fullPercent > 0 { cluster.run(forMs: 3 * HistoryOptions.dayMs) }
         for episode in options.episodes where world.failure == nil {
             world.note(.world, "EPISODE:", text: episode.rawValue)
             let acknowledged: Int = producer.acknowledgedCount
@@ -58,7 +58,7 @@ final class HistoryScenario {
         cluster.require("all brokers start") { cluster.isHealthy ? nil : cluster.standing }
         cluster.noteLedgerTopics(Self.topics.map { TopicSpec($0) })
         let configs = [
-            ("retention.ms", "\(HistoryOptions.dayMs / 2)"), ("segment.ms", "\(HistoryOptions.dayMs / 4)"),
+            ("retention.ms", "\(2 * HistoryOptions.dayMs)"), ("segment.ms", "\(HistoryOptions.dayMs / 2)"),
         ]
         for name in Self.topics {
             let request = TopicAdmin(cluster: cluster, replicas: 3...3).creation(
@@ -68,14 +68,14 @@ final class HistoryScenario {
         awaitHealth()
     }
 
-    /// The logs take about 5,000 batches over all brokers, so without automatic moves no disk would fill.
+    /// The logs take about 14,000 batches over all brokers, so without automatic moves no disk would fill.
     private func limitDisks() {
-        let peak = Int64(5000 * options.batchBytes / cluster.nodes.count)
+        let peak = Int64(14_000 * options.batchBytes / cluster.nodes.count)
         for node in cluster.nodes {
             node.disks[1].setCapacity(peak * 100 / options.fullPercent)
-            node.didLog = { [world, number = node.number] message in
+            node.didLog = { [world, unowned node] message in
                 guard message.hasSuffix("full; rejecting writes to it.") else { return }
-                world.fail("automatic moves fill no disk", "broker \(number): \(message)")
+                world.fail("automatic moves fill no disk", "broker \(node.number): \(message)")
             }
         }
     }
@@ -128,7 +128,7 @@ final class HistoryScenario {
         }
         cluster.run(forMs: 3000)
         awaitIdleBalancer()
-        guard options.fullPercent <= 50, !options.hasRacks, lost.count == 1 else { return }
+        guard options.fullPercent <= 45, !options.hasRacks, lost.count == 1 else { return }
         cluster.require("replicas are replaced where there is room", withinMs: Self.waitMs) {
             placement.contains { $0.contains(lost[0].id) } ? "\(placement)" : nil
         }
@@ -177,6 +177,7 @@ final class HistoryScenario {
         }
         stopCleanly(node)
         awaitIdleBalancer()
+        cluster.require("the quorum has a leader") { voters.isEmpty ? cluster.standing : nil }
         let before = (placement.map { $0.contains(node.id) }, voters.contains(node.id))
         cluster.run(forMs: 2 * HistoryOptions.brokerTimeoutMs)
         if before != (placement.map { $0.contains(node.id) }, voters.contains(node.id)) {

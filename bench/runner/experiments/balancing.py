@@ -54,19 +54,20 @@ def grow(target: Target, load: str) -> tuple[Result, float]:
         return json.loads(producer.communicate(timeout=60)[0]), seconds
 
 
-@experiment(6, {"partitions": 5, "percent": 1, "seconds": 0.3})
-def growth(run: Run, rounds: int = 3, partitions: int = 60, percent: float = 50, seconds: float = 30,
+@experiment(12, {"partitions": 5, "percent": 1, "seconds": 0.3})
+def growth(run: Run, rounds: int = 3, partitions: int = 60, percent: float = 50, seconds: float = 70,
            partition_mib: int = 32) -> None:
     """Produce latency while `balancer.mode=full` spreads a topic from three brokers to five, without a command.
     Four producers write at a percentage of the three brokers' maximum rate. Retention limits each partition's size.
     The new brokers bring no cores or disks of their own, so the last case shows what they cost without moves.
+    Each case lasts over a minute, because checkpoints and the deletion of files raise the latency once a minute.
     """
     config = {"retention.bytes": partition_mib << 20, "segment.bytes": max(1, partition_mib // 2) << 20}
     for _ in range(rounds):
         with run.start(3, properties=PROPERTIES) as target:
             target.create(TOPIC, partitions, config)
             load, duration = f"{LOAD} --topic={TOPIC}", f"--duration={seconds * 1000:.0f}ms"
-            maximum = target.bench(f"{load} {run.pick(duration, '--records=100')}")
+            maximum = target.bench(f"{load} {run.pick('--duration=20s', '--records=100')}")
             load += f" --rate={max(100, round(maximum['recordsPerSecond'] * percent / 100))}"
             run.settle()
             before = target.bench(f"{load} {duration}")
