@@ -17,10 +17,7 @@ package struct AlterMaintenanceRequest: RequestMessage {
 
     package init() {}
 
-    package init(
-        nodeId: Int32 = 0, ends: Bool = false, durationMs: Int64 = 0, checksOthers: Bool = false,
-        othersInMaintenance: [Int32] = []
-    ) {
+    package init(nodeId: Int32 = 0, ends: Bool = false, durationMs: Int64 = 0, checksOthers: Bool = false, othersInMaintenance: [Int32] = []) {
         self.nodeId = nodeId
         self.ends = ends
         self.durationMs = durationMs
@@ -34,8 +31,7 @@ package struct AlterMaintenanceRequest: RequestMessage {
         self.ends = try readBool(frame, &at, "AlterMaintenanceRequest.ends")
         self.durationMs = try readInt64(frame, &at, "AlterMaintenanceRequest.durationMs")
         self.checksOthers = try readBool(frame, &at, "AlterMaintenanceRequest.checksOthers")
-        self.othersInMaintenance = try readIntegers(
-            frame, &at, flexible: true, "AlterMaintenanceRequest.othersInMaintenance")
+        self.othersInMaintenance = try readIntegers(frame, &at, flexible: true, "AlterMaintenanceRequest.othersInMaintenance")
         try skipTags(frame, &at, "AlterMaintenanceRequest")
     }
 
@@ -69,9 +65,7 @@ package struct AlterMaintenanceResponse: ResponseMessage {
 
     package init() {}
 
-    package init(
-        throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, untilMs: Int64 = -1
-    ) {
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, untilMs: Int64 = -1) {
         self.throttleTimeMs = throttleTimeMs
         self.errorCode = errorCode
         self.errorMessage = errorMessage
@@ -82,8 +76,7 @@ package struct AlterMaintenanceResponse: ResponseMessage {
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "AlterMaintenanceResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "AlterMaintenanceResponse.errorCode")
-        self.errorMessage = try readNullableString(
-            frame, &at, flexible: true, "AlterMaintenanceResponse.errorMessage")
+        self.errorMessage = try readNullableString(frame, &at, flexible: true, "AlterMaintenanceResponse.errorMessage")
         self.untilMs = try readInt64(frame, &at, "AlterMaintenanceResponse.untilMs")
         try skipTags(frame, &at, "AlterMaintenanceResponse")
     }

@@ -21,12 +21,7 @@ package struct DescribeClusterRequest: RequestMessage {
 
     package init() {}
 
-    package init(
-        includeClusterAuthorizedOperations: Bool = false, endpointType: Int8 = 1,
-        includeFencedBrokers: Bool = false, includeStatistics: Bool = false, trafficSeconds: Int32 = 0,
-        clientsOfTopic: String = "", includeRates: Bool = false, partitionRatesOf: [String] = [],
-        historyOfGroup: String = ""
-    ) {
+    package init(includeClusterAuthorizedOperations: Bool = false, endpointType: Int8 = 1, includeFencedBrokers: Bool = false, includeStatistics: Bool = false, trafficSeconds: Int32 = 0, clientsOfTopic: String = "", includeRates: Bool = false, partitionRatesOf: [String] = [], historyOfGroup: String = "") {
         self.includeClusterAuthorizedOperations = includeClusterAuthorizedOperations
         self.endpointType = endpointType
         self.includeFencedBrokers = includeFencedBrokers
@@ -40,14 +35,12 @@ package struct DescribeClusterRequest: RequestMessage {
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-        self.includeClusterAuthorizedOperations = try readBool(
-            frame, &at, "DescribeClusterRequest.includeClusterAuthorizedOperations")
+        self.includeClusterAuthorizedOperations = try readBool(frame, &at, "DescribeClusterRequest.includeClusterAuthorizedOperations")
         if version >= 1 {
             self.endpointType = try readInt8(frame, &at, "DescribeClusterRequest.endpointType")
         }
         if version >= 2 {
-            self.includeFencedBrokers = try readBool(
-                frame, &at, "DescribeClusterRequest.includeFencedBrokers")
+            self.includeFencedBrokers = try readBool(frame, &at, "DescribeClusterRequest.includeFencedBrokers")
         }
         var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeClusterRequest")
         while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeClusterRequest") {
@@ -57,16 +50,13 @@ package struct DescribeClusterRequest: RequestMessage {
             case 9001:
                 self.trafficSeconds = try readInt32(frame, &at, "DescribeClusterRequest.trafficSeconds")
             case 9002:
-                self.clientsOfTopic = try readString(
-                    frame, &at, flexible: true, "DescribeClusterRequest.clientsOfTopic")
+                self.clientsOfTopic = try readString(frame, &at, flexible: true, "DescribeClusterRequest.clientsOfTopic")
             case 9010:
                 self.includeRates = try readBool(frame, &at, "DescribeClusterRequest.includeRates")
             case 9011:
-                self.partitionRatesOf = try readStrings(
-                    frame, &at, flexible: true, "DescribeClusterRequest.partitionRatesOf")
+                self.partitionRatesOf = try readStrings(frame, &at, flexible: true, "DescribeClusterRequest.partitionRatesOf")
             case 9012:
-                self.historyOfGroup = try readString(
-                    frame, &at, flexible: true, "DescribeClusterRequest.historyOfGroup")
+                self.historyOfGroup = try readString(frame, &at, flexible: true, "DescribeClusterRequest.historyOfGroup")
             default:
                 at = tag.end
             }
@@ -77,9 +67,7 @@ package struct DescribeClusterRequest: RequestMessage {
     @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.endpointType == 1, "DescribeClusterRequest.endpointType would be lost")
-        assert(
-            version >= 2 || !self.includeFencedBrokers,
-            "DescribeClusterRequest.includeFencedBrokers would be lost")
+        assert(version >= 2 || !self.includeFencedBrokers, "DescribeClusterRequest.includeFencedBrokers would be lost")
         var size: Int = 2
         if version >= 1 {
             size += 1
@@ -174,14 +162,7 @@ package struct DescribeClusterResponse: ResponseMessage {
 
     package init() {}
 
-    package init(
-        throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, endpointType: Int8 = 1,
-        clusterId: String = "", controllerId: Int32 = -1, brokers: [DescribeClusterBroker] = [],
-        clusterAuthorizedOperations: Int32 = -2147483648, statistics: Statistics = Statistics(),
-        faults: [Fault] = [], unresolvedTails: UnresolvedTails = UnresolvedTails(),
-        featureProblems: [FeatureProblem] = [], ignoredConfigs: [IgnoredConfig] = [],
-        nodesInMaintenance: [Int32] = []
-    ) {
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, endpointType: Int8 = 1, clusterId: String = "", controllerId: Int32 = -1, brokers: [DescribeClusterBroker] = [], clusterAuthorizedOperations: Int32 = -2147483648, statistics: Statistics = Statistics(), faults: [Fault] = [], unresolvedTails: UnresolvedTails = UnresolvedTails(), featureProblems: [FeatureProblem] = [], ignoredConfigs: [IgnoredConfig] = [], nodesInMaintenance: [Int32] = []) {
         self.throttleTimeMs = throttleTimeMs
         self.errorCode = errorCode
         self.errorMessage = errorMessage
@@ -202,40 +183,29 @@ package struct DescribeClusterResponse: ResponseMessage {
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeClusterResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "DescribeClusterResponse.errorCode")
-        self.errorMessage = try readNullableString(
-            frame, &at, flexible: true, "DescribeClusterResponse.errorMessage")
+        self.errorMessage = try readNullableString(frame, &at, flexible: true, "DescribeClusterResponse.errorMessage")
         if version >= 1 {
             self.endpointType = try readInt8(frame, &at, "DescribeClusterResponse.endpointType")
         }
         self.clusterId = try readString(frame, &at, flexible: true, "DescribeClusterResponse.clusterId")
         self.controllerId = try readInt32(frame, &at, "DescribeClusterResponse.controllerId")
-        self.brokers = try readArray(
-            frame, &at, version: version, flexible: true, elementSizeMin: 11,
-            "DescribeClusterResponse.brokers")
-        self.clusterAuthorizedOperations = try readInt32(
-            frame, &at, "DescribeClusterResponse.clusterAuthorizedOperations")
+        self.brokers = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 11, "DescribeClusterResponse.brokers")
+        self.clusterAuthorizedOperations = try readInt32(frame, &at, "DescribeClusterResponse.clusterAuthorizedOperations")
         var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeClusterResponse")
         while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeClusterResponse") {
             switch tag.number {
             case 9000:
                 self.statistics = try Statistics(frame, &at, version: version)
             case 9001:
-                self.faults = try readArray(
-                    frame, &at, version: version, flexible: true, elementSizeMin: 9,
-                    "DescribeClusterResponse.faults")
+                self.faults = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 9, "DescribeClusterResponse.faults")
             case 9002:
                 self.unresolvedTails = try UnresolvedTails(frame, &at, version: version)
             case 9003:
-                self.featureProblems = try readArray(
-                    frame, &at, version: version, flexible: true, elementSizeMin: 3,
-                    "DescribeClusterResponse.featureProblems")
+                self.featureProblems = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeClusterResponse.featureProblems")
             case 9004:
-                self.ignoredConfigs = try readArray(
-                    frame, &at, version: version, flexible: true, elementSizeMin: 3,
-                    "DescribeClusterResponse.ignoredConfigs")
+                self.ignoredConfigs = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeClusterResponse.ignoredConfigs")
             case 9005:
-                self.nodesInMaintenance = try readIntegers(
-                    frame, &at, flexible: true, "DescribeClusterResponse.nodesInMaintenance")
+                self.nodesInMaintenance = try readIntegers(frame, &at, flexible: true, "DescribeClusterResponse.nodesInMaintenance")
             default:
                 at = tag.end
             }
@@ -263,12 +233,10 @@ package struct DescribeClusterResponse: ResponseMessage {
             size += taggedFieldSize(9002, byteCount: self.unresolvedTails.size(version: version))
         }
         if !self.featureProblems.isEmpty {
-            size += taggedFieldSize(
-                9003, byteCount: arraySize(self.featureProblems, version: version, flexible: true))
+            size += taggedFieldSize(9003, byteCount: arraySize(self.featureProblems, version: version, flexible: true))
         }
         if !self.ignoredConfigs.isEmpty {
-            size += taggedFieldSize(
-                9004, byteCount: arraySize(self.ignoredConfigs, version: version, flexible: true))
+            size += taggedFieldSize(9004, byteCount: arraySize(self.ignoredConfigs, version: version, flexible: true))
         }
         if !self.nodesInMaintenance.isEmpty {
             size += taggedFieldSize(9005, byteCount: integersSize(self.nodesInMaintenance, flexible: true))
@@ -309,13 +277,11 @@ package struct DescribeClusterResponse: ResponseMessage {
             self.unresolvedTails.write(out, &at, version: version)
         }
         if !self.featureProblems.isEmpty {
-            writeTag(
-                9003, byteCount: arraySize(self.featureProblems, version: version, flexible: true), out, &at)
+            writeTag(9003, byteCount: arraySize(self.featureProblems, version: version, flexible: true), out, &at)
             writeArray(self.featureProblems, out, &at, version: version, flexible: true)
         }
         if !self.ignoredConfigs.isEmpty {
-            writeTag(
-                9004, byteCount: arraySize(self.ignoredConfigs, version: version, flexible: true), out, &at)
+            writeTag(9004, byteCount: arraySize(self.ignoredConfigs, version: version, flexible: true), out, &at)
             writeArray(self.ignoredConfigs, out, &at, version: version, flexible: true)
         }
         if !self.nodesInMaintenance.isEmpty {
@@ -338,10 +304,7 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         package init() {}
 
-        package init(
-            ageMs: Int64 = 0, waiting: Int64 = 0, scheduled: Int64 = 0, inFlight: Int64 = 0,
-            oldestMs: Int64 = 0
-        ) {
+        package init(ageMs: Int64 = 0, waiting: Int64 = 0, scheduled: Int64 = 0, inFlight: Int64 = 0, oldestMs: Int64 = 0) {
             self.ageMs = ageMs
             self.waiting = waiting
             self.scheduled = scheduled
@@ -384,10 +347,7 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         package init() {}
 
-        package init(
-            clientId: String = "", principal: String = "", host: String = "",
-            producedBytesPerSecond: Double = 0, fetchedBytesPerSecond: Double = 0
-        ) {
+        package init(clientId: String = "", principal: String = "", host: String = "", producedBytesPerSecond: Double = 0, fetchedBytesPerSecond: Double = 0) {
             self.clientId = clientId
             self.principal = principal
             self.host = host
@@ -397,16 +357,11 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.clientId = try readString(
-                frame, &at, flexible: true, "DescribeClusterResponse.statistics.clients.clientId")
-            self.principal = try readString(
-                frame, &at, flexible: true, "DescribeClusterResponse.statistics.clients.principal")
-            self.host = try readString(
-                frame, &at, flexible: true, "DescribeClusterResponse.statistics.clients.host")
-            self.producedBytesPerSecond = try readFloat64(
-                frame, &at, "DescribeClusterResponse.statistics.clients.producedBytesPerSecond")
-            self.fetchedBytesPerSecond = try readFloat64(
-                frame, &at, "DescribeClusterResponse.statistics.clients.fetchedBytesPerSecond")
+            self.clientId = try readString(frame, &at, flexible: true, "DescribeClusterResponse.statistics.clients.clientId")
+            self.principal = try readString(frame, &at, flexible: true, "DescribeClusterResponse.statistics.clients.principal")
+            self.host = try readString(frame, &at, flexible: true, "DescribeClusterResponse.statistics.clients.host")
+            self.producedBytesPerSecond = try readFloat64(frame, &at, "DescribeClusterResponse.statistics.clients.producedBytesPerSecond")
+            self.fetchedBytesPerSecond = try readFloat64(frame, &at, "DescribeClusterResponse.statistics.clients.fetchedBytesPerSecond")
             try skipTags(frame, &at, "DescribeClusterResponse.statistics.clients")
         }
 
@@ -439,10 +394,7 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         package init() {}
 
-        package init(
-            brokerId: Int32 = 0, host: String = "", port: Int32 = 0, rack: String? = nil,
-            isFenced: Bool = false
-        ) {
+        package init(brokerId: Int32 = 0, host: String = "", port: Int32 = 0, rack: String? = nil, isFenced: Bool = false) {
             self.brokerId = brokerId
             self.host = host
             self.port = port
@@ -455,8 +407,7 @@ package struct DescribeClusterResponse: ResponseMessage {
             self.brokerId = try readInt32(frame, &at, "DescribeClusterResponse.brokers.brokerId")
             self.host = try readString(frame, &at, flexible: true, "DescribeClusterResponse.brokers.host")
             self.port = try readInt32(frame, &at, "DescribeClusterResponse.brokers.port")
-            self.rack = try readNullableString(
-                frame, &at, flexible: true, "DescribeClusterResponse.brokers.rack")
+            self.rack = try readNullableString(frame, &at, flexible: true, "DescribeClusterResponse.brokers.rack")
             if version >= 2 {
                 self.isFenced = try readBool(frame, &at, "DescribeClusterResponse.brokers.isFenced")
             }
@@ -497,10 +448,7 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         package init() {}
 
-        package init(
-            nodeId: Int32 = 0, cause: String = "", detail: String = "", isDemoted: Bool = false,
-            isRecovering: Bool = false
-        ) {
+        package init(nodeId: Int32 = 0, cause: String = "", detail: String = "", isDemoted: Bool = false, isRecovering: Bool = false) {
             self.nodeId = nodeId
             self.cause = cause
             self.detail = detail
@@ -552,16 +500,13 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.code = try readString(
-                frame, &at, flexible: true, "DescribeClusterResponse.featureProblems.code")
-            self.message = try readString(
-                frame, &at, flexible: true, "DescribeClusterResponse.featureProblems.message")
+            self.code = try readString(frame, &at, flexible: true, "DescribeClusterResponse.featureProblems.code")
+            self.message = try readString(frame, &at, flexible: true, "DescribeClusterResponse.featureProblems.message")
             var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeClusterResponse.featureProblems")
             while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeClusterResponse.featureProblems") {
                 switch tag.number {
                 case 0:
-                    self.remedy = try readString(
-                        frame, &at, flexible: true, "DescribeClusterResponse.featureProblems.remedy")
+                    self.remedy = try readString(frame, &at, flexible: true, "DescribeClusterResponse.featureProblems.remedy")
                 default:
                     at = tag.end
                 }
@@ -607,10 +552,8 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.brokerId = try readInt32(
-                frame, &at, "DescribeClusterResponse.statistics.traffic.followerWaits.brokerId")
-            self.waitMs = try readInt64(
-                frame, &at, "DescribeClusterResponse.statistics.traffic.followerWaits.waitMs")
+            self.brokerId = try readInt32(frame, &at, "DescribeClusterResponse.statistics.traffic.followerWaits.brokerId")
+            self.waitMs = try readInt64(frame, &at, "DescribeClusterResponse.statistics.traffic.followerWaits.waitMs")
             try skipTags(frame, &at, "DescribeClusterResponse.statistics.traffic.followerWaits")
         }
 
@@ -640,10 +583,8 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.scope = try readString(
-                frame, &at, flexible: true, "DescribeClusterResponse.ignoredConfigs.scope")
-            self.name = try readString(
-                frame, &at, flexible: true, "DescribeClusterResponse.ignoredConfigs.name")
+            self.scope = try readString(frame, &at, flexible: true, "DescribeClusterResponse.ignoredConfigs.scope")
+            self.name = try readString(frame, &at, flexible: true, "DescribeClusterResponse.ignoredConfigs.name")
             try skipTags(frame, &at, "DescribeClusterResponse.ignoredConfigs")
         }
 
@@ -671,10 +612,7 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         package init() {}
 
-        package init(
-            topic: String = "", partition: Int32 = -1, producedBytesPerSecond: Int64 = 0,
-            fetchedBytesPerSecond: Int64 = 0
-        ) {
+        package init(topic: String = "", partition: Int32 = -1, producedBytesPerSecond: Int64 = 0, fetchedBytesPerSecond: Int64 = 0) {
             self.topic = topic
             self.partition = partition
             self.producedBytesPerSecond = producedBytesPerSecond
@@ -683,13 +621,10 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.topic = try readString(
-                frame, &at, flexible: true, "DescribeClusterResponse.statistics.rates.topic")
+            self.topic = try readString(frame, &at, flexible: true, "DescribeClusterResponse.statistics.rates.topic")
             self.partition = try readInt32(frame, &at, "DescribeClusterResponse.statistics.rates.partition")
-            self.producedBytesPerSecond = try readInt64(
-                frame, &at, "DescribeClusterResponse.statistics.rates.producedBytesPerSecond")
-            self.fetchedBytesPerSecond = try readInt64(
-                frame, &at, "DescribeClusterResponse.statistics.rates.fetchedBytesPerSecond")
+            self.producedBytesPerSecond = try readInt64(frame, &at, "DescribeClusterResponse.statistics.rates.producedBytesPerSecond")
+            self.fetchedBytesPerSecond = try readInt64(frame, &at, "DescribeClusterResponse.statistics.rates.fetchedBytesPerSecond")
             try skipTags(frame, &at, "DescribeClusterResponse.statistics.rates")
         }
 
@@ -724,11 +659,7 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         package init() {}
 
-        package init(
-            timeMs: Int64 = 0, logBytes: Int64 = 0, connections: Int64 = 0, lowDirectories: [String] = [],
-            fullDirectories: [String] = [], traffic: [TrafficSample] = [], clients: [ClientRates] = [],
-            hasRates: Bool = false, rates: [Rate] = [], backlog: [BacklogSample] = []
-        ) {
+        package init(timeMs: Int64 = 0, logBytes: Int64 = 0, connections: Int64 = 0, lowDirectories: [String] = [], fullDirectories: [String] = [], traffic: [TrafficSample] = [], clients: [ClientRates] = [], hasRates: Bool = false, rates: [Rate] = [], backlog: [BacklogSample] = []) {
             self.timeMs = timeMs
             self.logBytes = logBytes
             self.connections = connections
@@ -746,29 +677,19 @@ package struct DescribeClusterResponse: ResponseMessage {
             self.timeMs = try readInt64(frame, &at, "DescribeClusterResponse.statistics.timeMs")
             self.logBytes = try readInt64(frame, &at, "DescribeClusterResponse.statistics.logBytes")
             self.connections = try readInt64(frame, &at, "DescribeClusterResponse.statistics.connections")
-            self.lowDirectories = try readStrings(
-                frame, &at, flexible: true, "DescribeClusterResponse.statistics.lowDirectories")
-            self.fullDirectories = try readStrings(
-                frame, &at, flexible: true, "DescribeClusterResponse.statistics.fullDirectories")
-            self.traffic = try readArray(
-                frame, &at, version: version, flexible: true, elementSizeMin: 34,
-                "DescribeClusterResponse.statistics.traffic")
-            self.clients = try readArray(
-                frame, &at, version: version, flexible: true, elementSizeMin: 20,
-                "DescribeClusterResponse.statistics.clients")
+            self.lowDirectories = try readStrings(frame, &at, flexible: true, "DescribeClusterResponse.statistics.lowDirectories")
+            self.fullDirectories = try readStrings(frame, &at, flexible: true, "DescribeClusterResponse.statistics.fullDirectories")
+            self.traffic = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 34, "DescribeClusterResponse.statistics.traffic")
+            self.clients = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 20, "DescribeClusterResponse.statistics.clients")
             var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeClusterResponse.statistics")
             while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeClusterResponse.statistics") {
                 switch tag.number {
                 case 0:
                     self.hasRates = try readBool(frame, &at, "DescribeClusterResponse.statistics.hasRates")
                 case 1:
-                    self.rates = try readArray(
-                        frame, &at, version: version, flexible: true, elementSizeMin: 22,
-                        "DescribeClusterResponse.statistics.rates")
+                    self.rates = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 22, "DescribeClusterResponse.statistics.rates")
                 case 2:
-                    self.backlog = try readArray(
-                        frame, &at, version: version, flexible: true, elementSizeMin: 41,
-                        "DescribeClusterResponse.statistics.backlog")
+                    self.backlog = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 41, "DescribeClusterResponse.statistics.backlog")
                 default:
                     at = tag.end
                 }
@@ -790,8 +711,7 @@ package struct DescribeClusterResponse: ResponseMessage {
                 size += taggedFieldSize(1, byteCount: arraySize(self.rates, version: version, flexible: true))
             }
             if !self.backlog.isEmpty {
-                size += taggedFieldSize(
-                    2, byteCount: arraySize(self.backlog, version: version, flexible: true))
+                size += taggedFieldSize(2, byteCount: arraySize(self.backlog, version: version, flexible: true))
             }
             return size
         }
@@ -836,10 +756,7 @@ package struct DescribeClusterResponse: ResponseMessage {
 
         package init() {}
 
-        package init(
-            second: Int64 = 0, producedBytes: Int64 = 0, producedRecords: Int64 = 0, fetchedBytes: Int64 = 0,
-            latencyCounts: [Int32] = [], phaseNanoseconds: [Int64] = [], followerWaits: [FollowerWait] = []
-        ) {
+        package init(second: Int64 = 0, producedBytes: Int64 = 0, producedRecords: Int64 = 0, fetchedBytes: Int64 = 0, latencyCounts: [Int32] = [], phaseNanoseconds: [Int64] = [], followerWaits: [FollowerWait] = []) {
             self.second = second
             self.producedBytes = producedBytes
             self.producedRecords = producedRecords
@@ -852,25 +769,17 @@ package struct DescribeClusterResponse: ResponseMessage {
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.second = try readInt64(frame, &at, "DescribeClusterResponse.statistics.traffic.second")
-            self.producedBytes = try readInt64(
-                frame, &at, "DescribeClusterResponse.statistics.traffic.producedBytes")
-            self.producedRecords = try readInt64(
-                frame, &at, "DescribeClusterResponse.statistics.traffic.producedRecords")
-            self.fetchedBytes = try readInt64(
-                frame, &at, "DescribeClusterResponse.statistics.traffic.fetchedBytes")
-            self.latencyCounts = try readIntegers(
-                frame, &at, flexible: true, "DescribeClusterResponse.statistics.traffic.latencyCounts")
+            self.producedBytes = try readInt64(frame, &at, "DescribeClusterResponse.statistics.traffic.producedBytes")
+            self.producedRecords = try readInt64(frame, &at, "DescribeClusterResponse.statistics.traffic.producedRecords")
+            self.fetchedBytes = try readInt64(frame, &at, "DescribeClusterResponse.statistics.traffic.fetchedBytes")
+            self.latencyCounts = try readIntegers(frame, &at, flexible: true, "DescribeClusterResponse.statistics.traffic.latencyCounts")
             var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeClusterResponse.statistics.traffic")
             while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeClusterResponse.statistics.traffic") {
                 switch tag.number {
                 case 0:
-                    self.phaseNanoseconds = try readIntegers(
-                        frame, &at, flexible: true,
-                        "DescribeClusterResponse.statistics.traffic.phaseNanoseconds")
+                    self.phaseNanoseconds = try readIntegers(frame, &at, flexible: true, "DescribeClusterResponse.statistics.traffic.phaseNanoseconds")
                 case 1:
-                    self.followerWaits = try readArray(
-                        frame, &at, version: version, flexible: true, elementSizeMin: 13,
-                        "DescribeClusterResponse.statistics.traffic.followerWaits")
+                    self.followerWaits = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 13, "DescribeClusterResponse.statistics.traffic.followerWaits")
                 default:
                     at = tag.end
                 }
@@ -886,8 +795,7 @@ package struct DescribeClusterResponse: ResponseMessage {
                 size += taggedFieldSize(0, byteCount: integersSize(self.phaseNanoseconds, flexible: true))
             }
             if !self.followerWaits.isEmpty {
-                size += taggedFieldSize(
-                    1, byteCount: arraySize(self.followerWaits, version: version, flexible: true))
+                size += taggedFieldSize(1, byteCount: arraySize(self.followerWaits, version: version, flexible: true))
             }
             return size
         }
@@ -908,8 +816,7 @@ package struct DescribeClusterResponse: ResponseMessage {
                 writeIntegers(self.phaseNanoseconds, out, &at, flexible: true)
             }
             if !self.followerWaits.isEmpty {
-                writeTag(
-                    1, byteCount: arraySize(self.followerWaits, version: version, flexible: true), out, &at)
+                writeTag(1, byteCount: arraySize(self.followerWaits, version: version, flexible: true), out, &at)
                 writeArray(self.followerWaits, out, &at, version: version, flexible: true)
             }
         }
@@ -929,8 +836,7 @@ package struct DescribeClusterResponse: ResponseMessage {
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.total = try readInt32(frame, &at, "DescribeClusterResponse.unresolvedTails.total")
-            self.paths = try readStrings(
-                frame, &at, flexible: true, "DescribeClusterResponse.unresolvedTails.paths")
+            self.paths = try readStrings(frame, &at, flexible: true, "DescribeClusterResponse.unresolvedTails.paths")
             try skipTags(frame, &at, "DescribeClusterResponse.unresolvedTails")
         }
 

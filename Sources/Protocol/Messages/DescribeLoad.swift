@@ -48,10 +48,7 @@ package struct DescribeLoadResponse: ResponseMessage {
 
     package init() {}
 
-    package init(
-        throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, minFreeBytes: Int64 = 0, reservedBytes: Int64 = 0,
-        directories: [DirectoryLoad] = []
-    ) {
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, minFreeBytes: Int64 = 0, reservedBytes: Int64 = 0, directories: [DirectoryLoad] = []) {
         self.throttleTimeMs = throttleTimeMs
         self.errorCode = errorCode
         self.minFreeBytes = minFreeBytes
@@ -65,9 +62,7 @@ package struct DescribeLoadResponse: ResponseMessage {
         self.errorCode = try readInt16(frame, &at, "DescribeLoadResponse.errorCode")
         self.minFreeBytes = try readInt64(frame, &at, "DescribeLoadResponse.minFreeBytes")
         self.reservedBytes = try readInt64(frame, &at, "DescribeLoadResponse.reservedBytes")
-        self.directories = try readArray(
-            frame, &at, version: version, flexible: true, elementSizeMin: 12,
-            "DescribeLoadResponse.directories")
+        self.directories = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 12, "DescribeLoadResponse.directories")
         try skipTags(frame, &at, "DescribeLoadResponse")
     }
 
@@ -101,9 +96,7 @@ package struct DescribeLoadResponse: ResponseMessage {
 
         package init() {}
 
-        package init(
-            path: String = "", usableBytes: Int64 = -1, isCordoned: Bool = false, topics: [TopicLoad] = []
-        ) {
+        package init(path: String = "", usableBytes: Int64 = -1, isCordoned: Bool = false, topics: [TopicLoad] = []) {
             self.path = path
             self.usableBytes = usableBytes
             self.isCordoned = isCordoned
@@ -115,9 +108,7 @@ package struct DescribeLoadResponse: ResponseMessage {
             self.path = try readString(frame, &at, flexible: true, "DescribeLoadResponse.directories.path")
             self.usableBytes = try readInt64(frame, &at, "DescribeLoadResponse.directories.usableBytes")
             self.isCordoned = try readBool(frame, &at, "DescribeLoadResponse.directories.isCordoned")
-            self.topics = try readArray(
-                frame, &at, version: version, flexible: true, elementSizeMin: 3,
-                "DescribeLoadResponse.directories.topics")
+            self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeLoadResponse.directories.topics")
             try skipTags(frame, &at, "DescribeLoadResponse.directories")
         }
 
@@ -150,10 +141,7 @@ package struct DescribeLoadResponse: ResponseMessage {
 
         package init() {}
 
-        package init(
-            index: Int32 = 0, bytes: Int64 = 0, isTiered: Bool = false, bytesPerSecond: Int64 = 0,
-            peakBytes: Int64 = 0, meanBytesPerSecond: Int64 = 0, observedSeconds: Int32 = 0
-        ) {
+        package init(index: Int32 = 0, bytes: Int64 = 0, isTiered: Bool = false, bytesPerSecond: Int64 = 0, peakBytes: Int64 = 0, meanBytesPerSecond: Int64 = 0, observedSeconds: Int32 = 0) {
             self.index = index
             self.bytes = bytes
             self.isTiered = isTiered
@@ -167,25 +155,17 @@ package struct DescribeLoadResponse: ResponseMessage {
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.index = try readInt32(frame, &at, "DescribeLoadResponse.directories.topics.partitions.index")
             self.bytes = try readInt64(frame, &at, "DescribeLoadResponse.directories.topics.partitions.bytes")
-            self.isTiered = try readBool(
-                frame, &at, "DescribeLoadResponse.directories.topics.partitions.isTiered")
-            self.bytesPerSecond = try readInt64(
-                frame, &at, "DescribeLoadResponse.directories.topics.partitions.bytesPerSecond")
-            var tagsLeft: UInt32 = try readUVarint(
-                frame, &at, "DescribeLoadResponse.directories.topics.partitions")
-            while let tag = try nextTag(
-                frame, &at, &tagsLeft, "DescribeLoadResponse.directories.topics.partitions")
-            {
+            self.isTiered = try readBool(frame, &at, "DescribeLoadResponse.directories.topics.partitions.isTiered")
+            self.bytesPerSecond = try readInt64(frame, &at, "DescribeLoadResponse.directories.topics.partitions.bytesPerSecond")
+            var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeLoadResponse.directories.topics.partitions")
+            while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeLoadResponse.directories.topics.partitions") {
                 switch tag.number {
                 case 0:
-                    self.peakBytes = try readInt64(
-                        frame, &at, "DescribeLoadResponse.directories.topics.partitions.peakBytes")
+                    self.peakBytes = try readInt64(frame, &at, "DescribeLoadResponse.directories.topics.partitions.peakBytes")
                 case 1:
-                    self.meanBytesPerSecond = try readInt64(
-                        frame, &at, "DescribeLoadResponse.directories.topics.partitions.meanBytesPerSecond")
+                    self.meanBytesPerSecond = try readInt64(frame, &at, "DescribeLoadResponse.directories.topics.partitions.meanBytesPerSecond")
                 case 2:
-                    self.observedSeconds = try readInt32(
-                        frame, &at, "DescribeLoadResponse.directories.topics.partitions.observedSeconds")
+                    self.observedSeconds = try readInt32(frame, &at, "DescribeLoadResponse.directories.topics.partitions.observedSeconds")
                 default:
                     at = tag.end
                 }
@@ -247,11 +227,8 @@ package struct DescribeLoadResponse: ResponseMessage {
 
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.name = try readString(
-                frame, &at, flexible: true, "DescribeLoadResponse.directories.topics.name")
-            self.partitions = try readArray(
-                frame, &at, version: version, flexible: true, elementSizeMin: 22,
-                "DescribeLoadResponse.directories.topics.partitions")
+            self.name = try readString(frame, &at, flexible: true, "DescribeLoadResponse.directories.topics.name")
+            self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 22, "DescribeLoadResponse.directories.topics.partitions")
             try skipTags(frame, &at, "DescribeLoadResponse.directories.topics")
         }
 

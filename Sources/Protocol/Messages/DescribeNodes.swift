@@ -53,11 +53,7 @@ package struct DescribeNodesResponse: ResponseMessage {
 
     package init() {}
 
-    package init(
-        throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, nodes: [DescribedNode] = [],
-        actions: [DescribedAction] = [], mode: String = "", pauseReason: String? = nil, totalMoves: Int32 = 0,
-        totalBytes: Int64 = 0, moves: [DescribedMove] = [], obstacles: [String] = []
-    ) {
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, nodes: [DescribedNode] = [], actions: [DescribedAction] = [], mode: String = "", pauseReason: String? = nil, totalMoves: Int32 = 0, totalBytes: Int64 = 0, moves: [DescribedMove] = [], obstacles: [String] = []) {
         self.throttleTimeMs = throttleTimeMs
         self.errorCode = errorCode
         self.nodes = nodes
@@ -74,17 +70,13 @@ package struct DescribeNodesResponse: ResponseMessage {
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeNodesResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "DescribeNodesResponse.errorCode")
-        self.nodes = try readArray(
-            frame, &at, version: version, flexible: true, elementSizeMin: 27, "DescribeNodesResponse.nodes")
-        self.actions = try readArray(
-            frame, &at, version: version, flexible: true, elementSizeMin: 19, "DescribeNodesResponse.actions")
+        self.nodes = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 27, "DescribeNodesResponse.nodes")
+        self.actions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 19, "DescribeNodesResponse.actions")
         self.mode = try readString(frame, &at, flexible: true, "DescribeNodesResponse.mode")
-        self.pauseReason = try readNullableString(
-            frame, &at, flexible: true, "DescribeNodesResponse.pauseReason")
+        self.pauseReason = try readNullableString(frame, &at, flexible: true, "DescribeNodesResponse.pauseReason")
         self.totalMoves = try readInt32(frame, &at, "DescribeNodesResponse.totalMoves")
         self.totalBytes = try readInt64(frame, &at, "DescribeNodesResponse.totalBytes")
-        self.moves = try readArray(
-            frame, &at, version: version, flexible: true, elementSizeMin: 19, "DescribeNodesResponse.moves")
+        self.moves = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 19, "DescribeNodesResponse.moves")
         self.obstacles = try readStrings(frame, &at, flexible: true, "DescribeNodesResponse.obstacles")
         try skipTags(frame, &at, "DescribeNodesResponse")
     }
@@ -130,10 +122,7 @@ package struct DescribeNodesResponse: ResponseMessage {
 
         package init() {}
 
-        package init(
-            timeMs: Int64 = 0, code: String = "", nodeId: Int32 = -1, partitions: Int32 = 0,
-            reason: String = ""
-        ) {
+        package init(timeMs: Int64 = 0, code: String = "", nodeId: Int32 = -1, partitions: Int32 = 0, reason: String = "") {
             self.timeMs = timeMs
             self.code = code
             self.nodeId = nodeId
@@ -182,10 +171,7 @@ package struct DescribeNodesResponse: ResponseMessage {
 
         package init() {}
 
-        package init(
-            topic: String = "", partition: Int32 = 0, oldReplicas: [Int32] = [], newReplicas: [Int32] = [],
-            bytes: Int64 = 0, task: String = "", reason: String = "", hasStarted: Bool = false
-        ) {
+        package init(topic: String = "", partition: Int32 = 0, oldReplicas: [Int32] = [], newReplicas: [Int32] = [], bytes: Int64 = 0, task: String = "", reason: String = "", hasStarted: Bool = false) {
             self.topic = topic
             self.partition = partition
             self.oldReplicas = oldReplicas
@@ -200,10 +186,8 @@ package struct DescribeNodesResponse: ResponseMessage {
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topic = try readString(frame, &at, flexible: true, "DescribeNodesResponse.moves.topic")
             self.partition = try readInt32(frame, &at, "DescribeNodesResponse.moves.partition")
-            self.oldReplicas = try readIntegers(
-                frame, &at, flexible: true, "DescribeNodesResponse.moves.oldReplicas")
-            self.newReplicas = try readIntegers(
-                frame, &at, flexible: true, "DescribeNodesResponse.moves.newReplicas")
+            self.oldReplicas = try readIntegers(frame, &at, flexible: true, "DescribeNodesResponse.moves.oldReplicas")
+            self.newReplicas = try readIntegers(frame, &at, flexible: true, "DescribeNodesResponse.moves.newReplicas")
             self.bytes = try readInt64(frame, &at, "DescribeNodesResponse.moves.bytes")
             self.task = try readString(frame, &at, flexible: true, "DescribeNodesResponse.moves.task")
             self.reason = try readString(frame, &at, flexible: true, "DescribeNodesResponse.moves.reason")
@@ -249,11 +233,7 @@ package struct DescribeNodesResponse: ResponseMessage {
 
         package init() {}
 
-        package init(
-            nodeId: Int32 = 0, state: String = "", sinceMs: Int64 = -1, untilMs: Int64 = -1,
-            rack: String? = nil, isRunning: Bool = false, isBroker: Bool = false, isVoter: Bool = false,
-            mayVote: Bool = false
-        ) {
+        package init(nodeId: Int32 = 0, state: String = "", sinceMs: Int64 = -1, untilMs: Int64 = -1, rack: String? = nil, isRunning: Bool = false, isBroker: Bool = false, isVoter: Bool = false, mayVote: Bool = false) {
             self.nodeId = nodeId
             self.state = state
             self.sinceMs = sinceMs

@@ -23,7 +23,7 @@ package struct HistoryOptions: Sendable {
     var episodes: [Episode] = []
     var brokers: Int = 5
     var hasRacks: Bool = false
-    /// How full the disks are on average, before any loss. Peaks are about a quarter higher.
+    /// How full the disks are on average, before any loss. The partitions' peaks add up to half as much again.
     var fullPercent: Int64 = 0
     var batchBytes: Int = 6 << 10
 
@@ -33,7 +33,7 @@ package struct HistoryOptions: Sendable {
         options.brokers = random.pick(5, 6)
         // With five, the only broker of the third rack would hold every partition.
         options.hasRacks = options.brokers == 6 && !random.once(in: 3)
-        options.fullPercent = random.pick(45, 55, 60)
+        options.fullPercent = random.pick(35, 55, 60)
         return options
     }
 

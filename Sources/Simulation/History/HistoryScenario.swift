@@ -68,9 +68,9 @@ final class HistoryScenario {
         awaitHealth()
     }
 
-    /// The logs take about 14,000 batches over all brokers, so without automatic moves no disk would fill.
+    /// The logs take about 16,500 batches over all brokers, so without automatic moves no disk would fill.
     private func limitDisks() {
-        let peak = Int64(14_000 * options.batchBytes / cluster.nodes.count)
+        let peak = Int64(16_500 * options.batchBytes / cluster.nodes.count)
         for node in cluster.nodes {
             node.disks[1].setCapacity(peak * 100 / options.fullPercent)
             node.didLog = { [world, unowned node] message in
@@ -128,7 +128,7 @@ final class HistoryScenario {
         }
         cluster.run(forMs: 3000)
         awaitIdleBalancer()
-        guard options.fullPercent <= 45, !options.hasRacks, lost.count == 1 else { return }
+        guard options.fullPercent <= 35, !options.hasRacks, lost.count == 1 else { return }
         cluster.require("replicas are replaced where there is room", withinMs: Self.waitMs) {
             placement.contains { $0.contains(lost[0].id) } ? "\(placement)" : nil
         }
