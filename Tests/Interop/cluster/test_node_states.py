@@ -199,7 +199,7 @@ def test_lost_voters_are_replaced_one_after_the_other(new_cluster):
         cluster.servers[lost - 1].kill()
         eventually(lambda expected=voters: sorted(cluster.voters()) == expected, 60)
         eventually(lambda gone=lost: all(gone not in ids for ids in replicas(cluster)), 60)
-    cluster.write("t", dict.fromkeys(range(6), [b"with three of five"]))
+    cluster.write("t", {partition: [b"with three of five"] for partition in range(6)})
     assert states(cluster) == {1: "active", 2: "lost", 3: "lost", 4: "active", 5: "active"}
     eventually(lambda: ("voter_added", 5) in actions(cluster))
     assert [row for row in actions(cluster) if row[1] and "demot" not in row[0]] == [
