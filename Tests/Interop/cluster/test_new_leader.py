@@ -9,6 +9,7 @@ from Interop import totals
 from Support.broker import eventually, needletail
 from Support.clients import isolated_reader
 from Support.clients.librdkafka import Producer
+from Support.cluster import STEADY_ROLES
 from Support.formats.share_wire import call
 from Support.formats.wire import LIST_OFFSETS, Connection, string
 
@@ -24,13 +25,18 @@ def latest_offset_error(server, topic):
 
 def delete_records(server, topic, before):
     topics = [{"name": topic, "partitions": [{"partitionIndex": 0, "offset": before}]}]
-    result = call(server, "DeleteRecords", 2, topics=topics, timeoutMs=20_000)["topics"][0]["partitions"][0]
-    return result["errorCode"], result["lowWatermark"]
+
+    def attempt():
+        # After a handover, the leader takes no writes until its followers have fetched, or for a second.
+        result = call(server, "DeleteRecords", 2, topics=topics, timeoutMs=20_000)["topics"][0]["partitions"][0]
+        return result["errorCode"] != NOT_LEADER_OR_FOLLOWER and (result["errorCode"], result["lowWatermark"])
+
+    return eventually(attempt)
 
 
 @pytest.mark.parametrize("deletes", [False, True])
 def test_requests_wait_for_the_high_watermark_of_a_new_leader(new_cluster, deletes):
-    cluster = new_cluster(3, {"broker.session.timeout.ms": 60_000}).start()
+    cluster = new_cluster(3, STEADY_ROLES).start()
     new_leader = cluster.servers[2]
     cluster.create("t1", [[3, 1, 2]])
     cluster.create("t2", [[3, 2, 1]])
