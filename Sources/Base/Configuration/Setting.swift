@@ -32,8 +32,10 @@ package struct Setting<Value: SettingValue>: AnySetting {
 
     package var name: String { definition.name }
 
-    /// The default if `text` is nil. Values are validated when they are set.
-    package func value(from text: String?) -> Value { text.flatMap(Value.init(configText:)) ?? defaultValue }
+    /// The default if `text` is nil. Values are validated when they are set. Extreme ones saturate here.
+    package func value(from text: String?) -> Value {
+        text.map(definition.saturated).flatMap(Value.init(configText:)) ?? defaultValue
+    }
 
     /// Declares the broker property that this topic or group property inherits, with the same type and default.
     package func brokerDefault(

@@ -1,3 +1,4 @@
+import Configuration
 import Controller
 import Metadata
 import Testing
@@ -35,7 +36,7 @@ struct DelegationTokenTests {
         var cluster = try Cluster.secured(properties: Self.lifetimes.mapValues { _ in "\(Int64.max)" })
         try cluster.secure(create())
         try cluster.secure(.expireToken(id: "t", by: "User:owner", periodMs: .max))
-        #expect(cluster.image.delegationToken(id: "t")?.expiresAtMs == .max)
+        #expect(times(cluster) == [ConfigDefinition.millisecondsMax, ConfigDefinition.millisecondsMax])
     }
 
     @Test func `renewals extend a token up to its maximum lifetime`() throws {
