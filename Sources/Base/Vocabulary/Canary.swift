@@ -171,6 +171,12 @@ package enum Canary: UInt8, CaseIterable, Sendable {
         case forgetsUnstreamedPartition = 82
         /// A planned leader change does not wait for the new leader to catch up.
         case skipsHandover = 83
+        /// A new replica takes every producer in the log for active.
+        case copyResetsAges = 84
+        /// A start takes every producer in the snapshot for active.
+        case restartResetsAges = 85
+        /// A start takes the whole of a compacted log for dirty.
+        case forgetsCompaction = 86
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

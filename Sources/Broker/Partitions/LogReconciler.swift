@@ -12,7 +12,7 @@ extension Partition {
         /// The leader has deleted the records before this offset.
         case moveStart(Offset)
         /// The leader's log starts inside the first of these batches, and this log has nothing after that offset.
-        case restart(at: Offset, batches: [UInt8])
+        case restart(at: Offset, batches: [UInt8], times: AppendTimes?)
         /// The leader has removed tombstones or markers that this log has not reached.
         case copy(RemovalHistory.Source, from: Offset, stores: Bool)
         /// An unfinished copy continues from a leader that has every tombstone and marker it lacks.
@@ -126,8 +126,8 @@ private struct LogReconciler {
         case .reset(let start): try log.truncateFully(startAt: start, now: now)
         case .moveStart(let start): try log.deleteRecordsDurably(before: min(start, log.endOffset), now: now)
         case .resume(let producers): if end <= producers.offset { try log.resume(after: producers, now: now) }
-        case .restart(let start, let batches):
-            try log.restart(at: start, with: batches, epochMax: partition.leaderEpoch, now: now)
+        case .restart(let start, let batches, let times):
+            try log.restart(at: start, with: batches, epochMax: partition.leaderEpoch, times: times, now: now)
         case .copy(let source, let start, let stores):
             try log.beginCopy(of: source, at: start, stores: stores, now: now)
         case .abandonCopy: do throws(DiskError) { try log.abandonCopy(now: now) } catch { throw .disk(error) }

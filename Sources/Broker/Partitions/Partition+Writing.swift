@@ -101,22 +101,27 @@ extension Partition {
     /// - Parameter end: fails the append if the log ends elsewhere, because an earlier one has failed.
     /// - Parameter catchesUp: no commit waits for the records, so they bypass the journal.
     package func append(
-        fetched records: UnsafeRawBufferPointer, at end: Offset? = nil, epoch: LeaderEpoch,
+        fetched records: UnsafeRawBufferPointer, times: AppendTimes? = nil, at end: Offset? = nil,
+        epoch: LeaderEpoch,
         highWatermark: Offset, catchesUp: Bool = false, loop: LoopID, now: Timestamp
     ) -> Appended {
         runBlocking {
             if let end, end != logEnd {
                 return Appended(.offsetOutOfRange, "\(id) no longer ends at offset \(end)")
             }
-            return $0.append(records, to: self, epoch, highWatermark, catchesUp, loop, now, mayWait: true)
+            return $0.append(
+                records, times, to: self, epoch, highWatermark, catchesUp, loop, now, mayWait: true)
         }
     }
 
     package func appendOnLoop(
-        fetched records: UnsafeRawBufferPointer, epoch: LeaderEpoch, highWatermark: Offset, catchesUp: Bool,
+        fetched records: UnsafeRawBufferPointer, times: AppendTimes? = nil, epoch: LeaderEpoch,
+        highWatermark: Offset, catchesUp: Bool,
         loop: LoopID, now: Timestamp
     ) -> Appended? {
-        runOnLoop { $0.append(records, to: self, epoch, highWatermark, catchesUp, loop, now, mayWait: $1) }
+        runOnLoop {
+            $0.append(records, times, to: self, epoch, highWatermark, catchesUp, loop, now, mayWait: $1)
+        }
     }
 
     /// Repeats the append if preallocated blocks were in its way.

@@ -48,7 +48,8 @@ package struct PartitionStorage {
         if let status = statusIfClosed(now: now) { return (status, false) }
         let isDurable = partition.isDurable
         return try partition.withLog {
-            (
+            $0.publishAppendTimes()
+            return (
                 LogStatus($0, highWatermark: $1, isDurable: isDurable, closesLogs: closesLogs, now: now),
                 $0.takeProducerLimitReached()
             )

@@ -124,12 +124,13 @@ struct ReplicaLog {
 
     /// The same for a follower.
     mutating func append(
-        _ records: UnsafeRawBufferPointer, to partition: Partition, _ epoch: LeaderEpoch,
+        _ records: UnsafeRawBufferPointer, _ times: AppendTimes?, to partition: Partition,
+        _ epoch: LeaderEpoch,
         _ highWatermark: Offset, _ catchesUp: Bool, _ loop: LoopID, _ now: Timestamp, mayWait: Bool
     ) -> Appended? {
         if let repaired = repairingEmptyBatches(in: records) {
             return repaired.withUnsafeBytes {
-                append($0, to: partition, epoch, highWatermark, catchesUp, loop, now, mayWait: mayWait)
+                append($0, times, to: partition, epoch, highWatermark, catchesUp, loop, now, mayWait: mayWait)
             }
         }
         if closed != nil, !mayWait { return nil }
@@ -145,7 +146,8 @@ struct ReplicaLog {
         let before = (log.endOffset, log.sizeBytes)
         var result = Appended()
         do throws(LogError) {
-            let count = try log.appendAsFollower(records, epochMax: epoch, to: target, now: now).byteCount
+            let count = try log.appendAsFollower(records, epochMax: epoch, times: times, to: target, now: now)
+                .byteCount
             // A leader sends its first batch whole.
             if count == 0, !records.isEmpty {
                 throw .unfitting("the batch at offset \(before.0) has an invalid length")

@@ -15,7 +15,8 @@ package final class TopicConfigs: Sendable, SettingSource {
     private let resolvers: [Resolver]
     private let configs: EffectiveConfigs
     private let defaults: TopicSettings
-    private let producerIDExpirationMs: Int64
+    /// Has what no topic can override.
+    private let common: LogConfig
     /// What a topic has that says nothing itself; most do not.
     private let plain: TopicConfig
     private let hasRemoteStorage: Bool
@@ -30,8 +31,11 @@ package final class TopicConfigs: Sendable, SettingSource {
         defaults.writeCaching = wantsWriteCaching && mayCacheByDefault
         self.defaults = defaults
         hasRemoteStorage = configs.hasRemoteStorage
-        producerIDExpirationMs = Int64(configs[LogProperties.producerIDExpirationMs])
-        plain = TopicConfig(defaults, producerIDExpirationMs: producerIDExpirationMs)
+        var common = LogConfig()
+        common.producerIDExpirationMs = Int64(configs[LogProperties.producerIDExpirationMs])
+        common.storesProgress = configs.image.metadataVersion >= .storedProgress
+        self.common = common
+        plain = TopicConfig(defaults, common: common)
     }
 
     package func text(of definition: ConfigDefinition) -> String? { configs.text(of: definition) }
@@ -40,7 +44,7 @@ package final class TopicConfigs: Sendable, SettingSource {
     package func config(of topic: String, in image: ClusterImage) -> TopicConfig {
         guard let own = image.configs[.topic(topic)] else { return plain }
         let settings = defaults.overridden(by: own)
-        var config = TopicConfig(settings, producerIDExpirationMs: producerIDExpirationMs)
+        var config = TopicConfig(settings, common: common)
         for resolve in resolvers { resolve(&config, topic, image) }
         if hasRemoteStorage, image.isTiered(topic) {
             config.log.tiering = LogConfig.Tiering(
@@ -53,8 +57,8 @@ package final class TopicConfigs: Sendable, SettingSource {
 }
 
 extension TopicConfig {
-    init(_ settings: TopicSettings, producerIDExpirationMs: Int64) {
-        var log = LogConfig()
+    init(_ settings: TopicSettings, common: LogConfig) {
+        var log = common
         log.segmentBytes = settings.segmentBytes
         log.segmentMs = settings.segmentMs
         log.segmentJitterMs = settings.segmentJitterMs
@@ -77,7 +81,6 @@ extension TopicConfig {
         log.deleteRetentionMs = settings.deleteRetentionMs
         log.maxMessageBytes = Int(settings.maxMessageBytes)
         log.timestampType = settings.isLogAppendTime ? .logAppendTime : .createTime
-        log.producerIDExpirationMs = producerIDExpirationMs
         var produce = ProduceRules(
             maxMessageBytes: log.maxMessageBytes, compression: settings.compression,
             timestampType: log.timestampType,

@@ -46,6 +46,9 @@ package struct FetchedPartition: Equatable, Sendable {
     package private(set) var diverging: EpochEnd?
     package private(set) var currentLeader: Leader?
     package private(set) var removals = Removals()
+    /// The leader's encoded `AppendTimes`, for a follower that is catching up.
+    package private(set) var appendTimes: [UInt8]?
+    package static let appendTimesTag: UInt32 = 10_001
 
     init(_ frame: RawSpan, _ at: inout Int, version: Int16, topic: String, topicID: TopicID) throws(WireError)
     {
@@ -80,6 +83,7 @@ package struct FetchedPartition: Equatable, Sendable {
             case 1:
                 let id = BrokerID(try readInt32(frame, &at))
                 currentLeader = Leader(id: id, epoch: LeaderEpoch(try readInt32(frame, &at)))
+            case Self.appendTimesTag: appendTimes = frame.extracting(at..<tag.end).withUnsafeBytes { Array($0) }
             case Removals.tag where tag.end - at >= 24:
                 removals.offset = Offset(try readInt64(frame, &at))
                 removals.generation = try readInt64(frame, &at)

@@ -40,8 +40,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case lostCacheLists = 17
     /// The nodes' life cycle, the automatic replacement of voters, and the list of automatic actions.
     case nodeStates = 18
+    /// Append times are stored and replicated. Compaction, scans and load measurements store their progress.
+    case storedProgress = 19
 
-    package static let latest: MetadataVersion = .nodeStates
+    package static let latest: MetadataVersion = .storedProgress
     package static let feature: String = "metadata.version"
 
     /// A reset of the bucket records a `Reupload` for each replicated partition.

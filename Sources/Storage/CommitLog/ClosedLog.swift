@@ -56,7 +56,7 @@ package final class ClosedLog: @unchecked Sendable {
     /// False if the log has state that only memory holds, or would take long to open.
     package static func canClose(_ log: Log) -> Bool {
         let (producers, first) = (log.sequencer.producers, log.segments[0])
-        // Retention counts such a segment's age from when it was opened.
+        // Retention needs the append times for such a segment.
         let isUndated = log.segmentCount > 1 && first.areTimesKnown && first.maxTimestamp < 0
         return log.segmentCount <= segmentsMax && producers.states.count <= producersMax
             && !log.hasTransactions
@@ -71,9 +71,7 @@ package final class ClosedLog: @unchecked Sendable {
         else { return nil }
         // Otherwise the next append would scan the log for its time index and its producers.
         try log.sealActive()
-        if log.sizeBytes > 0 {
-            try log.snapshots.write(log.sequencer.producers, at: log.endOffset, in: log.store)
-        }
+        if log.sizeBytes > 0 { try log.writeSnapshot() }
         guard log.reader.countUnusedPeriod(), log.isIdle, log.isSynced,
 
             let fingerprint = log.disk.fingerprint(ofDirectory: log.directory),

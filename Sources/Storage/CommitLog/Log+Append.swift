@@ -71,9 +71,10 @@ extension Log {
 
     /// Appends a leader's batches unchanged, up to the first one that is incomplete or invalid.
     /// - Parameter epochMax: the leader's epoch. Nil if the batches' epochs need no check.
+    /// - Parameter times: of the log that the batches come from.
     /// - Throws: `unfitting` if the first batch is corrupt or does not continue this log.
     package func appendAsFollower(
-        _ bytes: UnsafeRawBufferPointer, epochMax: LeaderEpoch? = nil,
+        _ bytes: UnsafeRawBufferPointer, epochMax: LeaderEpoch? = nil, times: AppendTimes? = nil,
         to target: AppendTarget = .file, now: Timestamp
     )
         throws(LogError)
@@ -82,6 +83,8 @@ extension Log {
         var next = try validHeader(in: bytes, at: 0, epochMax: epochMax, now: now)
         let first = next.map { Offset($0.baseOffset) } ?? endOffset
         var (position, maxTimestamp) = (0, Int64(-1))
+        if !Canary.copyResetsAges.isChosen { sequencer.sourceTimes = times }
+        defer { sequencer.sourceTimes = nil }
         do {
             try appendAtomically(target, now) { writer, active throws(DiskError) in
                 while let header = next {
@@ -102,17 +105,22 @@ extension Log {
         } catch {
             throw .disk(error)
         }
+        if times != nil { publishAppendTimes() }
+        // Any earlier, each segment of the copy would be due to roll at once.
+        if let times, endOffset.value >= times.end { dateActiveSegment() }
         return FollowerAppend(
             first: first, end: endOffset, byteCount: position,
             maxTimestamp: Timestamp(milliseconds: maxTimestamp))
     }
 
-    package func appendAsFollower(_ bytes: [UInt8], epochMax: LeaderEpoch? = nil, now: Timestamp)
+    package func appendAsFollower(
+        _ bytes: [UInt8], epochMax: LeaderEpoch? = nil, times: AppendTimes? = nil, now: Timestamp
+    )
         throws(LogError) -> FollowerAppend
     {
         let outcome: Result<FollowerAppend, LogError> = bytes.withUnsafeBytes { bytes in
             do throws(LogError) {
-                return .success(try appendAsFollower(bytes, epochMax: epochMax, now: now))
+                return .success(try appendAsFollower(bytes, epochMax: epochMax, times: times, now: now))
             } catch {
                 return .failure(error)
             }
@@ -204,6 +212,7 @@ extension Log {
             publish()
             throw error
         }
+        sequencer.endAppend()
         if writer.writtenBytes > 0 { publishGrowth(of: active, writer.boundaries) }
         if config.fillsAhead { active.fillWithZeros(config, disk) }
     }
@@ -258,7 +267,7 @@ extension Log {
     /// The next fsync makes it durable.
     func roll(leavingGap: Bool = false, now: Timestamp) throws(DiskError) {
         try store.roll(at: endOffset, leavingGap: leavingGap, now: now) { () throws(DiskError) in
-            try snapshots.write(sequencer.producers, at: endOffset, in: store)
+            try writeSnapshot()
         }
     }
 
@@ -270,6 +279,14 @@ extension Log {
             throw .disk(error)
         }
         publishGrowth(of: active)
+    }
+
+    /// Lets `segment.ms` count from the first batch's append, in a log that was opened or copied later.
+    func dateActiveSegment() {
+        guard active.size > 0, let time = sequencer.producers.times.time(of: active.baseOffset.value) else {
+            return
+        }
+        active.createdAt = min(active.createdAt, time)
     }
 
     /// Rolls if the active segment has been open for `segment.ms` by the broker's clock.

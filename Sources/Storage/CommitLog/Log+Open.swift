@@ -92,6 +92,7 @@ extension Log {
                 log.store.syncs.add(file, closing: true)
                 if log.recoveryPoint <= log.startOffset { try disk.rewrite(file) }
             }
+            log.dateActiveSegment()
             log.publish()
             log.markRecovered()
             return (log, recovery.report)

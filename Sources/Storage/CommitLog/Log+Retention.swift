@@ -79,7 +79,7 @@ extension Log {
         guard config.cleanupDelete, case let expired = try end(olderBy: 0), expired > startOffset else {
             return nil
         }
-        let holdMs = config.shareRetentionMs - config.retentionMs
+        let holdMs = config.shareRetentionMs.subtracting(config.retentionMs)
         return LogExpiry(
             end: expired, forcedEnd: holdMs > 0 ? try end(olderBy: holdMs) : expired,
             retentionMs: config.retentionMs,
@@ -96,7 +96,7 @@ extension Log {
             active.size > 0 ? active.createdAt.milliseconds.adding(active.rollAfterMs(config)).adding(1) : nil
         let expiry =
             sequencer.producers.isEmpty
-            ? nil : now.milliseconds.adding(sequencer.producerExpirationMs(config)).adding(1)
+            ? nil : sequencer.producers.idleSince.adding(sequencer.producerExpirationMs(config)).adding(1)
         return [roll, expiry, retention.nextDeletion(now: now)].compactMap { $0 }.min().map {
             Timestamp(milliseconds: $0)
         }
@@ -104,7 +104,10 @@ extension Log {
 
     // MARK: - Producers
 
-    package func expireProducers(now: Timestamp) { sequencer.expireProducers(config, now: now) }
+    package func expireProducers(now: Timestamp) {
+        sequencer.expireProducers(config, now: now)
+        publishAppendTimes()
+    }
 
     /// Whether the number of producers has shortened `producer.id.expiration.ms` since the last call.
     package func takeProducerLimitReached() -> Bool {
@@ -160,7 +163,9 @@ extension Log {
         }
         if config.isTiered {
             do {
-                try snapshots.preserve(sequencer.producers, before: segments[count].baseOffset, in: store)
+                try snapshots.preserve(
+                    sequencer.producers, before: segments[count].baseOffset, withTimes: config.storesProgress,
+                    in: store)
             } catch {
                 // A full disk must not prevent the deletion.
                 guard error.isResourceShortage else { throw error }

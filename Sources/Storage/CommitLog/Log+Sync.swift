@@ -17,13 +17,17 @@ extension Log {
             try indexes.rebuildCorrupt()
             try prepareActive()
             try store.flushActiveIndexes()
-            try snapshots.write(sequencer.producers, at: endOffset, in: store)
+            try writeSnapshot()
         }
         if isCheckpoint || syncs.isDirectoryDirty { try store.extendManifest() }
         let isDirectoryNew = syncs.isRootDirty
         var sync = try syncs.begin(upTo: endOffset, isCheckpoint: isCheckpoint, sequencer.epochs, in: store)
         if isDirectoryNew, let checkpoints { sync?.place = (checkpoints, topicPartition, topicID) }
         return sync
+    }
+
+    func writeSnapshot() throws(DiskError) {
+        try snapshots.write(sequencer.producers, at: endOffset, withTimes: config.storesProgress, in: store)
     }
 
     /// - Returns: `syncedOffset`, which moves only once all earlier fsyncs have completed too.

@@ -126,7 +126,9 @@ extension Log {
         if producers.states.isEmpty { return }
         let path = LogPaths.file(directory, producers.offset, ".snapshot")
         do {
-            try disk.replaceWhole(path, ProducerSnapshot.encode(producers.states), directory: directory)
+            try disk.replaceWhole(
+                path, ProducerSnapshot.encode(producers.states, withTimes: config.storesProgress),
+                directory: directory)
         } catch { throw .disk(error) }
         snapshots = SnapshotFiles(offsets: [producers.offset])
         sequencer.restore(producers.states)
@@ -136,7 +138,8 @@ extension Log {
     /// Replaces the log with `batches`, the first of which contains `start` and begins before it. They are not fsynced yet.
     @discardableResult
     package func restart(
-        at start: Offset, with batches: [UInt8], epochMax: LeaderEpoch? = nil, now: Timestamp
+        at start: Offset, with batches: [UInt8], epochMax: LeaderEpoch? = nil, times: AppendTimes? = nil,
+        now: Timestamp
     ) throws(LogError) -> FollowerAppend {
         guard let first = try? BatchHeader(batches.span.bytes), first.baseOffset >= 0,
             first.lastOffset >= start.value,
@@ -145,7 +148,8 @@ extension Log {
         else { throw .unfitting("the batch at the log start offset \(start) is corrupt") }
         try truncateFully(startAt: Offset(first.baseOffset), now: now)
         let appended = try appendAsFollower(
-            batches.withUnsafeBytes(repairingEmptyBatches) ?? batches, epochMax: epochMax, now: now)
+            batches.withUnsafeBytes(repairingEmptyBatches) ?? batches, epochMax: epochMax, times: times,
+            now: now)
         try deleteRecordsDurably(before: start, now: now)
         return appended
     }
@@ -168,16 +172,17 @@ extension Log {
         guard original.config.isTiered, !original.sequencer.producers.isEmpty else { return }
         sequencer.restore(original.sequencer.producers, lastAborted: sequencer.lastAborted)
         try snapshots.remove(in: store) { _ in true }
-        try snapshots.preserve(sequencer.producers, before: segments[0].baseOffset, in: store)
-        try snapshots.write(sequencer.producers, at: endOffset, in: store)
+        try snapshots.preserve(
+            sequencer.producers, before: segments[0].baseOffset, withTimes: config.storesProgress, in: store)
+        try writeSnapshot()
         publish()
     }
 
     @discardableResult
     func rebuildProducers(abortedFrom: Offset, now: Timestamp) throws(DiskError) -> ProducerReplay.Rebuilt {
+        let replay = ProducerReplay(self, now: now)
         // After an error, the old state would take retries of truncated batches for duplicates.
         sequencer.restore(ProducerStates(), lastAborted: sequencer.lastAborted)
-        let replay = ProducerReplay(self, now: now)
         let rebuilt = try replay.rebuild(from: &snapshots, abortedFrom: abortedFrom)
         sequencer.restore(rebuilt.producers, lastAborted: try replay.lastAborted())
         return rebuilt

@@ -113,6 +113,7 @@ package final class Log: @unchecked Sendable {
     func publish(appended: [Boundaries.Recent] = [], afterRewrite: Bool = false) {
         store.manifest.needsFullUpdate = true
         publishTransactions()
+        publishAppendTimes()
         reader.show(
             segments.indices.map(segments.view), startOffset: startOffset, epochs: sequencer.epochs,
             appended: appended,
@@ -128,6 +129,9 @@ package final class Log: @unchecked Sendable {
             publish(appended: appended)
         }
     }
+
+    /// For new batches, this is left to maintenance. Until then, a copy dates them by its own clock.
+    package func publishAppendTimes() { reader.show(sequencer.producers.times) }
 
     private func publishTransactions() {
         switch sequencer.takeTransactionUpdate() {

@@ -34,7 +34,7 @@ package final class LogPrefix {
     package var endOffset: Offset { staged.endOffset }
 
     package func append(_ batches: [UInt8], now: Timestamp) throws(LogError) {
-        _ = try staged.appendAsFollower(batches, now: now)
+        _ = try staged.appendAsFollower(batches, times: .allExpired, now: now)
         unsyncedBytes += batches.count
         if unsyncedBytes >= Self.unsyncedBytesMax { try sync() }
     }

@@ -35,6 +35,7 @@ extension LogReader {
         /// The marker of the last transaction that was aborted; -1: none was.
         var lastAborted: Int64 = -1
         var removals = RemovalHistory()
+        @Indirect var appendTimes: AppendTimes? = nil
         /// Offsets without records that consumers must skip, in order.
         var unreadable: [Range<Offset>] = []
         /// How often something was taken from the log's end: a look-up that began before must not answer from another history.
@@ -146,6 +147,7 @@ extension LogReader.View {
         segments[index].size = position
         segments[index].maxTimestamp = nil
         _ = epochs.truncate(to: offset)
+        appendTimes = nil
         forgetPlaces()
     }
 

@@ -24,6 +24,9 @@ package final class LogReader: Sendable {
     /// The leader epochs of what may be read.
     package var history: LogHistory { view.withLock { LogHistory(epochs: $0.epochs, endOffset: $0.endOffset, removals: $0.removals) } }
 
+    /// Nil while the log is closed.
+    package var appendTimes: AppendTimes? { view.withLock { $0.appendTimes } }
+
     /// The mark that a follower must have reached in order to keep its log.
     package var removalMark: RemovalHistory.Mark {
         view.withLock { view in
@@ -234,6 +237,8 @@ extension LogReader {
     func willCut(to offset: Offset, at position: Int64) {
         view.withLock { $0.cut(to: offset, at: position) }
     }
+
+    func show(_ times: AppendTimes) { view.withLock { $0.appendTimes = times.suffix(from: 0) } }
 
     func show(_ removals: RemovalHistory) { view.withLock { $0.removals = removals } }
 

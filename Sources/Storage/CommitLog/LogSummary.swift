@@ -101,7 +101,7 @@ package struct LogSummary: Equatable, Sendable {
 
         (startOffset, endOffset, sizeBytes) = (log.startOffset, end, log.sizeBytes)
         (segmentCount, epochs) = (Int32(log.segmentCount), log.sequencer.epochs)
-        (firstSegmentBytes, firstSegmentTime) = (first.size, RetentionPolicy.newestTime(of: first))
+        (firstSegmentBytes, firstSegmentTime) = (first.size, RetentionPolicy(log).newestTime(at: 0))
         (activeBaseOffset, activeCreatedAt) = (active.baseOffset, active.createdAt.milliseconds)
         producers = log.sequencer.producers.states.map { Producer(id: $0, touchedAt: $1.touchedAt) }.sorted {
             $0.id < $1.id

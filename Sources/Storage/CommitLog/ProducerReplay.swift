@@ -13,10 +13,13 @@ struct ProducerReplay {
     private let store: SegmentStore
     private let segments: SegmentList
     private let isCompacted: Bool
+    /// What the log knew before the replay.
+    private let times: AppendTimes
     private let now: Timestamp
 
     init(_ log: Log, now: Timestamp) {
         (store, segments, isCompacted, self.now) = (log.store, log.segments, log.config.cleanupCompact, now)
+        times = log.sequencer.producers.times
     }
 
     private var disk: any Disk { store.disk }
@@ -40,14 +43,15 @@ struct ProducerReplay {
             try snapshots.remove(in: store) { $0 == offset }
         }
         try verifyOpenTransactions(of: &rebuilt.producers, below: start)
-        rebuilt.scannedBytes = try replay(from: start, into: &rebuilt.producers, abortedFrom: abortedFrom)
+        rebuilt.scannedBytes = try replay(
+            from: start, into: &rebuilt.producers, abortedFrom: abortedFrom, times)
         return rebuilt
     }
 
     func rebuildAbortedIndexes() throws(DiskError) {
         for segment in segments { try segment.aborted.truncate(toCount: 0, disk) }
         var states = ProducerStates()
-        _ = try replay(from: segments[0].baseOffset, into: &states, abortedFrom: 0)
+        _ = try replay(from: segments[0].baseOffset, into: &states, abortedFrom: 0, .allExpired)
     }
 
     /// The offset of the last abort marker, or -1.
@@ -109,7 +113,9 @@ struct ProducerReplay {
     }
 
     /// - Returns: the number of bytes scanned.
-    private func replay(from offset: Offset, into states: inout ProducerStates, abortedFrom: Offset)
+    private func replay(
+        from offset: Offset, into states: inout ProducerStates, abortedFrom: Offset, _ times: AppendTimes
+    )
         throws(DiskError) -> Int64
     {
         guard offset < segments.logEnd else { return 0 }
@@ -123,18 +129,22 @@ struct ProducerReplay {
                 scannedBytes += Int64(header.sizeInBytes)
                 states.noteGap(from: expected, to: header)
                 expected = header.nextOffset
+                let time: Timestamp = times.time(of: header.lastOffset) ?? now
+                states.times.append(
+                    upTo: min(max(expected, states.times.end), segments.logEnd.value), at: time)
                 guard header.producerID >= 0, header.baseOffset >= offset.value,
                     !Canary.forgetsProducers.isChosen
                 else { continue }
                 let control =
                     header.isControl ? try scanner.bytes(at: position, count: header.sizeInBytes) : nil
                 let marker = control.flatMap { TransactionMarker($0.bytes, header) }
-                if let change = states.note(header, marker, now: now),
+                if let change = states.note(header, marker, now: time),
                     let aborted = transactions.note(change, by: header.producerID, marker),
                     header.baseOffset >= abortedFrom.value
                 {
                     segment.aborted.append(aborted)
                 }
+                states.dropIfExpired(after: header, in: times)
             }
             if segment !== segments.active, !segment.aborted.isFlushed {
                 if try segment.flushAborted(disk) { store.syncs.directoryChanged() }

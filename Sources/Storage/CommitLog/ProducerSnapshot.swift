@@ -14,6 +14,8 @@ import Vocabulary
 ///
 /// States built from an incomplete log have a third part, which earlier releases ignore: a mark, `incompleteBelow` int64,
 /// a count, and the producerID int64 of each producer whose sequence is unknown.
+///
+/// From `metadata.version` 19, all three parts are followed by a mark, each producer's last append time int64, and the `AppendTimes`.
 enum ProducerSnapshot {
     private static let version: Int16 = 1
     private static let entrySize = 46
@@ -22,8 +24,10 @@ enum ProducerSnapshot {
     private static let olderMark: UInt32 = 0x4E54_4C35
     /// "NTLG"
     private static let gapsMark: UInt32 = 0x4E54_4C47
+    /// "NTLT"
+    private static let timesMark: UInt32 = 0x4E54_4C54
 
-    static func encode(_ producers: ProducerStates) -> [UInt8] {
+    static func encode(_ producers: ProducerStates, withTimes: Bool = false) -> [UInt8] {
         // In an order, so that the same states make the same file.
         let sorted = producers.states.keys.sorted()
         var out = ByteWriter()
@@ -47,7 +51,7 @@ enum ProducerSnapshot {
             out.put(state.coordinatorEpoch)
             out.put(state.currentTransactionStart)
         }
-        let hasGaps = !unknown.isEmpty || producers.incompleteBelow > 0 && !sorted.isEmpty
+        let hasGaps = withTimes || !unknown.isEmpty || producers.incompleteBelow > 0 && !sorted.isEmpty
         if olderCount > 0 || hasGaps {
             out.put(olderMark)
             out.put(Int32(olderCount))
@@ -68,6 +72,11 @@ enum ProducerSnapshot {
             out.put(producers.incompleteBelow)
             out.put(Int32(unknown.count))
             for id in unknown { out.put(id) }
+        }
+        if withTimes {
+            out.put(timesMark)
+            for id in sorted { out.put(producers.states[id]!.touchedAt) }
+            for byte in producers.times.encode() { out.put(byte) }
         }
         out.replace(checksum(out.bytes), at: 2)
         return out.bytes
@@ -114,6 +123,13 @@ enum ProducerSnapshot {
             guard let id: Int64 = input.take() else { return nil }
             result[id]?.isSequenceUnknown = true
         }
+        guard input.take(UInt32.self) == timesMark, !Canary.restartResetsAges.isChosen else { return result }
+        for entry in entries {
+            guard let time: Int64 = input.take() else { return nil }
+            result[entry.id]?.touchedAt = time
+        }
+        guard let times = AppendTimes(decoding: Array(bytes[input.at...])) else { return nil }
+        result.times = times
         return result
     }
 

@@ -14,6 +14,10 @@ struct ProducerStates: Equatable, Sendable {
     private(set) var states: [Int64: ProducerState] = [:]
     /// Compaction had already removed batches below this offset when the states were built from the log.
     var incompleteBelow: Int64 = 0
+    /// Of all batches, with or without a producer.
+    var times: AppendTimes = AppendTimes()
+    /// No producer that can expire has been idle since before this time.
+    private(set) var idleSince: Int64 = .max
 
     static func == (a: ProducerStates, b: ProducerStates) -> Bool { a.states == b.states }
 
@@ -33,7 +37,7 @@ struct ProducerStates: Equatable, Sendable {
     var isEmpty: Bool { states.isEmpty }
     subscript(producerID: Int64) -> ProducerState? {
         get { states[producerID] }
-        set { states[producerID] = newValue }
+        set { (states[producerID], idleSince) = (newValue, min(idleSince, newValue?.touchedAt ?? .max)) }
     }
 
     /// Whether a producer's batch may be appended.
@@ -171,6 +175,7 @@ struct ProducerStates: Equatable, Sendable {
             hasReachedCountMax = true
             roomEnds = max(Self.countMax, states.count + Self.countMax / 4)
         }
+        idleSince = min(idleSince, now.milliseconds)
         guard let index = states.index(forKey: header.producerID) else {
             previous = nil
             return Self.note(header, marker, now: now, in: &states[header.producerID, default: ProducerState()])
@@ -217,26 +222,42 @@ struct ProducerStates: Equatable, Sendable {
     /// Forgets producers that have been silent for `limit` milliseconds and have no transaction open (KIP-854).
     /// - Returns: whether there were any.
     mutating func expire(now: Timestamp, limit: Int64) -> Bool {
-        let before = states.count
-        states = states.filter {
-            $0.value.currentTransactionStart >= 0 || now.milliseconds - $0.value.touchedAt < limit
+        let (before, cutoff) = (states.count, now.milliseconds.subtracting(limit))
+        guard idleSince <= cutoff else { return false }
+        var (expiredEnd, firstKept, oldestKept) = (times.end(at: cutoff), Int64.max, Int64.max)
+        states = states.filter { _, state in
+            if state.currentTransactionStart >= 0 { return true }
+            guard state.touchedAt > cutoff else {
+                expiredEnd = max(expiredEnd, (state.last?.lastOffset ?? -1) + 1)
+                return false
+            }
+            (firstKept, oldestKept) = (min(firstKept, state.last?.lastOffset ?? .max), min(oldestKept, state.touchedAt))
+            return true
         }
+        // After a clock was set back, a kept producer can precede an expired one.
+        times.expireProducers(below: min(expiredEnd, firstKept))
+        idleSince = oldestKept
         return states.count < before
     }
 
-    /// A snapshot has no append times or marker offsets, and may hold producers that have expired since.
+    /// A snapshot has no marker offsets, may lack append times, and may hold producers that have expired since.
     mutating func reopened(with producers: [LogSummary.Producer], endOffset: Offset) {
         let stored = exchange(&states, with: [:])
         for producer in producers {
             guard var state = stored[producer.id] else { continue }
-            state.touchedAt = producer.touchedAt
+            (state.touchedAt, idleSince) = (producer.touchedAt, min(idleSince, producer.touchedAt))
             // A verification that began before the last marker must not count (KIP-890).
             if state.coordinatorEpoch >= 0 { state.lastMarker = endOffset.value - 1 }
             states[producer.id] = state
         }
     }
 
-    mutating func removeAll() { (states, incompleteBelow) = ([:], 0) }
+    /// Call after `note` for a batch that is copied or replayed. A new replica thus holds no more producers than its source.
+    mutating func dropIfExpired(after header: BatchHeader, in source: AppendTimes) {
+        guard header.nextOffset <= source.expiredBelow, states[header.producerID]?.currentTransactionStart == -1 else { return }
+        states[header.producerID] = nil
+        times.expireProducers(below: header.nextOffset)
+    }
 
     /// In no order: a log may have a hundred thousand, and is locked meanwhile.
     var summaries: [ProducerSummary] {

@@ -8,15 +8,20 @@ package struct ProducerTracker: Equatable, Sendable {
 
     package init(at offset: Offset) { self.offset = offset }
 
+    /// - Parameter times: of the log that the batch comes from.
     /// - Returns: the transaction that the batch aborts.
-    package mutating func append(_ batch: RawSpan, _ header: BatchHeader, now: Timestamp)
+    package mutating func append(
+        _ batch: RawSpan, _ header: BatchHeader, times: AppendTimes? = nil, now: Timestamp
+    )
         -> AbortedTransaction?
     {
         states.noteGap(from: offset.value, to: header)
         offset = Offset(header.nextOffset)
         guard header.producerID >= 0 else { return nil }
         let marker = header.isControl ? TransactionMarker(batch, header) : nil
-        guard case .ended(let first, _)? = states.note(header, marker, now: now), marker?.isCommit == false
+        let time: Timestamp = times?.time(of: header.lastOffset) ?? now
+        defer { if let times { states.dropIfExpired(after: header, in: times) } }
+        guard case .ended(let first, _)? = states.note(header, marker, now: time), marker?.isCommit == false
         else { return nil }
         return AbortedTransaction(producerID: header.producerID, firstOffset: Offset(first))
     }
@@ -44,6 +49,19 @@ package struct ProducerTracker: Equatable, Sendable {
 
     package mutating func expire(afterMs limit: Int64, now: Timestamp) {
         _ = states.expire(now: now, limit: limit)
+    }
+
+    /// What the remaining producers show of the ages of the batches.
+    package var appendTimes: AppendTimes {
+        let writers = states.states.values.filter { $0.batchCount > 0 }
+        // The position of a producer's last marker is not stored, so it may be anywhere.
+        let firstKept = writers.count < states.states.count ? 0 : writers.map { $0[0].firstOffset }.min()
+        var (times, newest) = (AppendTimes(expiredBelow: firstKept ?? offset.value), Int64(0))
+        for (last, time) in writers.map({ ($0[$0.batchCount - 1].lastOffset, $0.touchedAt) }).sorted(by: <) {
+            newest = max(newest, time)
+            times.append(upTo: last + 1, at: Timestamp(milliseconds: newest))
+        }
+        return times
     }
 
     package var lastStableOffset: Offset { states.openTransactions.first.map { Offset($0) } ?? offset }

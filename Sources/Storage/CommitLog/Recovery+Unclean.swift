@@ -20,7 +20,7 @@ extension Recovery {
         var end = segment.baseOffset
         segment.bytesSinceEntry = 0
         var scanner = BatchScanner(
-            disk: disk, file: segment.file, end: segment.size, chunk: log.config.indexIntervalBytes + 512)
+            disk: disk, file: segment.file, end: segment.size, chunk: min(log.config.indexIntervalBytes, 1 << 20) + 512)
         while true {
             switch try scanner.header(at: position) {
             case .end: return .sound(end)

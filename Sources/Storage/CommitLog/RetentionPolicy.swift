@@ -13,11 +13,13 @@ struct RetentionPolicy {
     private let indexes: IndexBuilder
     private let config: LogConfig
     private let sizeBytes: Int64
+    private let times: AppendTimes
 
     /// - Parameter latestTime: selects `local.retention.ms` and `local.retention.bytes`, for records that the bucket
     ///   keeps. It is the latest plausible time, whereas expiry goes by the earliest.
     init(_ log: Log, localAt latestTime: Timestamp? = nil) {
         let isLocal = latestTime != nil
+        times = log.sequencer.producers.times
         self.latestTime = log.config.isTiered ? latestTime : nil
         (segments, indexes, config, sizeBytes) = (
             log.segments, log.indexes, isLocal ? log.config.local : log.config, log.sizeBytes
@@ -50,7 +52,7 @@ struct RetentionPolicy {
         let first = segments[0]
         return Self.nextDeletion(
             config, logBytes: sizeBytes, firstBytes: first.size,
-            firstTime: first.areTimesKnown ? Self.newestTime(of: first) : nil, now: now)
+            firstTime: first.areTimesKnown ? newestTime(at: 0) : nil, now: now)
     }
 
     static func nextDeletion(
@@ -78,7 +80,7 @@ struct RetentionPolicy {
         if let latestTime, segment.maxTimestamp > latestTime.milliseconds + Self.clockSkewMaxMs {
             return true
         }
-        guard now.milliseconds.subtracting(Self.newestTime(of: segment)) > config.retentionMs else {
+        guard now.milliseconds.subtracting(newestTime(at: index)) > config.retentionMs else {
             return false
         }
         // The time index has no checksum.
@@ -92,9 +94,11 @@ struct RetentionPolicy {
         return try !hasUnindexedRecords(in: segment, since: now.milliseconds.subtracting(config.retentionMs))
     }
 
-    /// Records without a timestamp count from when the segment was opened.
-    static func newestTime(of segment: Segment) -> Int64 {
-        segment.maxTimestamp >= 0 ? segment.maxTimestamp : segment.createdAt.milliseconds
+    /// Records without a timestamp count from their append or, if that is unknown, from when the segment was opened.
+    func newestTime(at index: Int) -> Int64 {
+        let segment = segments[index]
+        if segment.maxTimestamp >= 0 { return segment.maxTimestamp }
+        return (times.time(of: segments.endOffset(at: index).value - 1) ?? segment.createdAt).milliseconds
     }
 
     /// Whether one of the last batches begins at `time` or later although its `maxTimestamp` is earlier.

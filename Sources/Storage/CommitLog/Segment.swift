@@ -25,8 +25,8 @@ final class Segment {
     var areTimesKnown: Bool
     /// The first batch's largest timestamp, from which time-based rolling counts.
     var firstTimestamp: Int64?
-    /// By our clock: when it was made, or opened.
-    let createdAt: Timestamp
+    /// By our clock: when it was made, or opened. See also `Log.dateActiveSegment`.
+    var createdAt: Timestamp
     /// It held batches before `createdAt`.
     let isReopened: Bool
     /// Blocks are set aside up to here; beyond `size` they must be given back.

@@ -24,6 +24,8 @@ struct Sequencer {
     private(set) var producers: ProducerStates = ProducerStates()
     /// The offset of the last abort marker, or -1.
     private(set) var lastAborted: Int64 = -1
+    /// Set while batches are copied from another log.
+    var sourceTimes: AppendTimes?
     private var epochsChangedFrom: Offset?
     private var transactions: UnstableTransactions = UnstableTransactions()
     /// Since the last `takeTransactionUpdate`. Nil if the state was replaced.
@@ -35,14 +37,17 @@ struct Sequencer {
     // MARK: - Appending
 
     mutating func beginAppend() -> Savepoint {
-        undo.removeAll(keepingCapacity: true)
-        return Savepoint(
+        Savepoint(
             endOffset: endOffset, epochs: epochs, epochsChangedFrom: epochsChangedFrom,
             lastAborted: lastAborted)
     }
 
+    /// Frees the space that a large append has needed, or a broker that copies many logs would hold it for each.
+    mutating func endAppend() { undo.removeAll(keepingCapacity: undo.capacity <= 64) }
+
     mutating func rollBack(to savepoint: Savepoint) {
         while let (producerID, state) = undo.popLast() { producers[producerID] = state }
+        producers.times.truncate(to: savepoint.endOffset.value)
         transactions = UnstableTransactions(open: producers.openTransactions)
         transactionChanges?.removeAll()
         (endOffset, lastAborted) = (savepoint.endOffset, savepoint.lastAborted)
@@ -93,9 +98,12 @@ struct Sequencer {
     {
         noteEpoch(of: header)
         endOffset = Offset(header.nextOffset)
+        let time: Timestamp = sourceTimes?.time(of: header.lastOffset) ?? now
+        producers.times.append(upTo: header.nextOffset, at: time)
         guard header.producerID >= 0 else { return nil }
         undo.append((header.producerID, nil))
-        guard let change = producers.note(header, marker, now: now, previous: &undo[undo.count - 1].state)
+        defer { if let sourceTimes { producers.dropIfExpired(after: header, in: sourceTimes) } }
+        guard let change = producers.note(header, marker, now: time, previous: &undo[undo.count - 1].state)
         else { return nil }
         transactionChanges?.append(change)
         guard let aborted = transactions.note(change, by: header.producerID, marker) else { return nil }

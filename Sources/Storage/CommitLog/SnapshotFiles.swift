@@ -6,11 +6,14 @@ struct SnapshotFiles {
     /// Ascending.
     private(set) var offsets: [Offset] = []
 
-    mutating func write(_ producers: ProducerStates, at offset: Offset, in store: SegmentStore)
+    mutating func write(
+        _ producers: ProducerStates, at offset: Offset, withTimes: Bool, in store: SegmentStore
+    )
         throws(DiskError)
     {
         guard offsets.last != offset else { return }
-        let file = try store.disk.writeWhole(path(offset, store), ProducerSnapshot.encode(producers))
+        let file = try store.disk.writeWhole(
+            path(offset, store), ProducerSnapshot.encode(producers, withTimes: withTimes))
         offsets.append(offset)
         store.syncs.add(file, closing: true)
         store.syncs.directoryChanged()
@@ -40,7 +43,9 @@ struct SnapshotFiles {
 
     /// Ensures a durable snapshot at the start of a tiered log. No replay can find the producers before it.
     /// - Parameter producers: the state at the log's end.
-    mutating func preserve(_ producers: ProducerStates, before start: Offset, in store: SegmentStore)
+    mutating func preserve(
+        _ producers: ProducerStates, before start: Offset, withTimes: Bool, in store: SegmentStore
+    )
         throws(DiskError)
     {
         if producers.isEmpty { return }
@@ -57,7 +62,8 @@ struct SnapshotFiles {
         }
         if earlier.isEmpty { return }
         try store.disk.replaceWhole(
-            path(start, store), ProducerSnapshot.encode(earlier), directory: store.directory)
+            path(start, store), ProducerSnapshot.encode(earlier, withTimes: withTimes),
+            directory: store.directory)
         offsets = Set(offsets + [start]).sorted()
     }
 

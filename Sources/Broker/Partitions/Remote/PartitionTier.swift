@@ -223,14 +223,16 @@ package struct PartitionTier {
         return failure
     }
 
-    package func appendRestored(_ batches: [UInt8], spansStart: Bool, in epoch: LeaderEpoch, now: Timestamp)
+    package func appendRestored(
+        _ batches: [UInt8], spansStart: Bool, times: AppendTimes?, in epoch: LeaderEpoch, now: Timestamp
+    )
         throws(Partition.Failure)
     {
         try restoring(in: epoch) { log throws(LogError) in
             if spansStart {
-                try log.restart(at: log.endOffset, with: batches, now: now)
+                try log.restart(at: log.endOffset, with: batches, times: times, now: now)
             } else {
-                _ = try log.appendAsFollower(batches, now: now)
+                _ = try log.appendAsFollower(batches, times: times, now: now)
             }
         }
     }

@@ -2,6 +2,7 @@ import BrokerRuntime
 import Client
 import CommitLog
 import Messages
+import Metadata
 import Partitions
 import Requests
 import Vocabulary
@@ -170,6 +171,14 @@ final class FetchResponder {
         writer.arrayCount(read.slice?.byteCount ?? part.byteCount, flexible: flexible)
     }
 
+    /// Nil unless the follower is catching up.
+    private func appendTimes(for part: FetchFound.Part, _ wait: FetchWait) -> AppendTimes? {
+        guard let first = part.read.slice?.firstOffset, first < part.read.highWatermark,
+            loop.metadataVersion >= .storedProgress
+        else { return nil }
+        return wait.set[part.slot].partition?.reader?.appendTimes?.suffix(from: first)
+    }
+
     private func writeTags(_ part: FetchFound.Part, _ wait: FetchWait, _ hints: inout LeaderHints) {
         if let diverging = part.read.diverging {
             // One tag: number 0, `divergingEpoch`, of 13 bytes.
@@ -180,12 +189,17 @@ final class FetchResponder {
             writer.int64(diverging.endOffset.value)
             writer.uvarint(0)
         } else if let notice = part.read.removals, wait.isFromPeer {
-            writer.uvarint(1)
+            let times = appendTimes(for: part, wait)?.encode()
+            writer.uvarint(times == nil ? 1 : 2)
             writer.uvarint(Int(FetchedPartition.Removals.tag))
             writer.uvarint(24)
             writer.int64(notice.mark.offset.value)
             writer.int64(notice.mark.generation)
             writer.int64(notice.replicated.value)
+            guard let times else { return }
+            writer.uvarint(Int(FetchedPartition.appendTimesTag))
+            writer.uvarint(times.count)
+            for byte in times { writer.int8(Int8(bitPattern: byte)) }
         } else if wait.version >= 16, part.read.error != .none, wait.set.follower == nil,
             case .id(let topic) = wait.set[part.slot].topic,
             let leader = hints.leader(

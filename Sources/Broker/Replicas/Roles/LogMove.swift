@@ -168,13 +168,14 @@ final class LogMove: Work, @unchecked Sendable {
     }
 
     private func append(_ bytes: [UInt8], of source: LogReader, to log: Log) throws(LogError) {
-        let (from, end, epoch) = (log.endOffset, source.endOffset, source.history.latestEpoch)
+        let (from, end, epoch, times) = (log.endOffset, source.endOffset, source.history.latestEpoch, source.appendTimes)
         guard source.cutCount == cuts else { throw .stale }
         let batches = bytes.withUnsafeBytes(repairingEmptyBatches) ?? bytes
         let startsInsideBatch = log.sizeBytes == 0 && (try? BatchHeader(bytes.span.bytes).baseOffset) ?? .max < from.value
         let appended =
             try startsInsideBatch
-            ? log.restart(at: from, with: batches, epochMax: epoch, now: now) : log.appendAsFollower(batches, epochMax: epoch, now: now)
+            ? log.restart(at: from, with: batches, epochMax: epoch, times: times, now: now)
+            : log.appendAsFollower(batches, epochMax: epoch, times: times, now: now)
         guard appended.byteCount == batches.count, appended.end <= end else { throw .unfitting("a batch at or after offset \(from) is corrupt") }
     }
 

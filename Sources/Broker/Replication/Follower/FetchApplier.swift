@@ -105,7 +105,7 @@ final class FetchApplier {
             }
         } else if isUnchecked {
             return pauses.adjust(.moveStart(part.logStartOffset), replica, session)
-        } else if !append(records, highWatermark: part.highWatermark, to: replica, session) {
+        } else if !append(records, of: part, to: replica, session) {
             return
         }
         // Also before an adjustment: on an idle partition this is the last response, and the records need an fsync.
@@ -140,13 +140,16 @@ final class FetchApplier {
     }
 
     private func append(
-        _ records: UnsafeRawBufferPointer, highWatermark: Offset, to replica: LeaderSession.Copy,
+        _ records: UnsafeRawBufferPointer, of part: FetchedPartition, to replica: LeaderSession.Copy,
         _ session: LeaderSession
     ) -> Bool {
         let (partition, epoch) = (replica.partition, replica.leaderEpoch)
+        let (highWatermark, times) = (
+            part.highWatermark, part.appendTimes.flatMap(AppendTimes.init(decoding:))
+        )
         loop.counters.copiedBytes += UInt64(records.count)
         if let appended = appender.appendOnLoop(
-            records, to: partition, epoch: epoch, highWatermark: highWatermark,
+            records, times: times, to: partition, epoch: epoch, highWatermark: highWatermark,
             isCatchingUp: session.catchesUp)
         {
             guard record(appended, of: replica, session) else { return false }
@@ -157,7 +160,7 @@ final class FetchApplier {
             return false
         } else {
             let takesMore = appender.enqueue(
-                records, to: partition, epoch: epoch, highWatermark: highWatermark,
+                records, times: times, to: partition, epoch: epoch, highWatermark: highWatermark,
                 isCatchingUp: session.catchesUp
             ) { [unowned self] in
                 written($0, to: partition, epoch: epoch)

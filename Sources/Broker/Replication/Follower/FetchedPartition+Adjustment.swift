@@ -23,7 +23,9 @@ extension FetchedPartition {
             Int64(bigEndian: records.loadUnaligned(as: Int64.self)) < position.end.value,
             !Canary.followerRefusesBatchAcrossStart.isChosen
         else { return nil }
-        return .restart(at: position.end, batches: Array(records))
+        return .restart(
+            at: position.end, batches: Array(records), times: appendTimes.flatMap(AppendTimes.init(decoding:))
+        )
     }
 }
 
@@ -34,7 +36,7 @@ extension Partition.Adjustment {
         case .truncate(let offset, _), .demote(let offset):
             "the log diverges from the leader's at offset \(offset)"
         case .reset(let start): "the fetch offset is outside the leader's log, which starts at \(start)"
-        case .moveStart(let start), .restart(let start, _): "the log start must move to offset \(start)"
+        case .moveStart(let start), .restart(let start, _, _): "the log start must move to offset \(start)"
         case .copy(let source, _, _):
             "the leader has removed tombstones or markers up to offset \(source.mark.offset); the log is copied again outside the ISR"
         case .resume(let producers): "the log must continue after the uploaded offset \(producers.offset)"

@@ -50,12 +50,14 @@ final class FollowerAppender {
 
     /// - Returns: nil if the records need `enqueue`.
     func appendOnLoop(
-        _ records: UnsafeRawBufferPointer, to partition: Partition, epoch: LeaderEpoch, highWatermark: Offset,
+        _ records: UnsafeRawBufferPointer, times: AppendTimes? = nil, to partition: Partition,
+        epoch: LeaderEpoch, highWatermark: Offset,
         isCatchingUp: Bool
     ) -> Partition.Appended? {
         guard queuedEnd(of: partition) == nil,
             let appended = partition.appendOnLoop(
-                fetched: records, epoch: epoch, highWatermark: highWatermark, catchesUp: isCatchingUp,
+                fetched: records, times: times, epoch: epoch, highWatermark: highWatermark,
+                catchesUp: isCatchingUp,
                 loop: loop.id,
                 now: loop.turn.now.timestamp)
         else { return nil }
@@ -65,7 +67,8 @@ final class FollowerAppender {
 
     /// - Returns: whether the next records may follow before these are written.
     func enqueue(
-        _ records: UnsafeRawBufferPointer, to partition: Partition, epoch: LeaderEpoch, highWatermark: Offset,
+        _ records: UnsafeRawBufferPointer, times: AppendTimes? = nil, to partition: Partition,
+        epoch: LeaderEpoch, highWatermark: Offset,
         isCatchingUp: Bool,
         completion: @escaping (Partition.Appended) -> Void
     ) -> Bool {
@@ -84,7 +87,7 @@ final class FollowerAppender {
         queue.add(for: partition) { [id = loop.id, now = loop.turn.now.timestamp] in
             bytes.withUnsafeBytes {
                 partition.append(
-                    fetched: $0, at: start, epoch: epoch, highWatermark: highWatermark,
+                    fetched: $0, times: times, at: start, epoch: epoch, highWatermark: highWatermark,
                     catchesUp: isCatchingUp, loop: id, now: now)
             }
         } completion: { [unowned self] appended in

@@ -75,7 +75,9 @@ package struct ManifestBuilder {
     package mutating func takeObjects() -> [Object] { exchange(&objects, with: []) }
 
     /// Adds whole batches of a local log as one block. Verifies them, since the local copies will be deleted.
-    package mutating func append(block: [UInt8], below bound: Offset, epochs: LogHistory? = nil)
+    package mutating func append(
+        block: [UInt8], below bound: Offset, epochs: LogHistory? = nil, times: AppendTimes? = nil
+    )
         throws(LogError)
     {
         var (position, maxTimestamp) = (0, Int64(-1))
@@ -103,7 +105,7 @@ package struct ManifestBuilder {
                 manifest.epochs.append((LeaderEpoch(header.partitionLeaderEpoch), Offset(header.baseOffset)))
             }
             if let transaction = producers.append(
-                span.extracting(position..<position + header.sizeInBytes), header, now: now)
+                span.extracting(position..<position + header.sizeInBytes), header, times: times, now: now)
             {
                 aborted.append((transaction, Offset(header.baseOffset)))
             }

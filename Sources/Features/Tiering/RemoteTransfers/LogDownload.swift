@@ -16,7 +16,8 @@ final class LogDownload {
     private let epoch: LeaderEpoch
     private let log: RemoteLogState
     private let now: Timestamp
-    private var producers: [ProducerTracker] = []
+    private var producers: [ProducerTracker] = [] { didSet { times = producers.last?.appendTimes } }
+    private var times: AppendTimes?
     /// Nil while the old log is unchanged.
     private var next: Offset?
     private var verifiedEnd: Offset = 0
@@ -153,7 +154,10 @@ final class LogDownload {
     }
 
     private func append(_ batches: [UInt8], spansStart: Bool = false) throws(RemoteError) {
-        do { try partition.tier.appendRestored(batches, spansStart: spansStart, in: epoch, now: now) } catch {
+        do {
+            try partition.tier.appendRestored(
+                batches, spansStart: spansStart, times: times, in: epoch, now: now)
+        } catch {
             throw Self.error(error)
         }
     }

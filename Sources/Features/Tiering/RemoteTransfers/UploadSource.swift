@@ -132,9 +132,10 @@ final class UploadSource {
         let history = order.reader.history
         let (bytes, endsSegment) = try order.reader.segmentBatches(
             from: from, maxBytes: sizes.blockBytes, bound: order.end)
+        let times = order.reader.appendTimes
         guard order.reader.cutCount == cuts else { throw .stale }
         if !bytes.isEmpty {
-            try builder!.append(block: bytes, below: order.end, epochs: history)
+            try builder!.append(block: bytes, below: order.end, epochs: history, times: times)
         } else if order.isBackup {
             builder!.skip(to: order.end)
         } else {
