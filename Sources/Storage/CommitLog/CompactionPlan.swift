@@ -26,12 +26,3 @@ package struct CompactionPlan: Sendable {
 
     var end: Offset { segments[segments.count - 1].endOffset }
 }
-
-/// What the last round left to do. Kept in memory only: after a start the whole log is dirty, and the first round
-/// finds the delete horizons in the batches.
-struct CompactionProgress {
-    /// Each key occurs once below this offset.
-    var cleanOffset: Offset = 0
-    var isUnfinished: Bool = false
-    var pending: [PendingRemoval] = []
-}

@@ -37,7 +37,6 @@ struct CompactionState {
 
     mutating func truncated(to offset: Offset) {
         truncationCount += 1
-        if offset < progress.cleanOffset { progress = CompactionProgress() }
         unreadableBatches.removeAll { $0.upperBound > offset }
     }
 

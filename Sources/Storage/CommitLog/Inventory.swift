@@ -15,6 +15,7 @@ struct Inventory {
     private(set) var hasEpochs = false
     private(set) var hasMetadata = false
     private(set) var hasRemovals = false
+    private(set) var hasProgress: Bool = false
     /// Left behind by something that did not finish; nothing of value.
     private(set) var debris: [String] = []
     /// Whole segments that compaction made and was about to put in place.
@@ -59,6 +60,8 @@ struct Inventory {
             hasMetadata = true
         } else if name == RemovalHistory.fileName {
             hasRemovals = true
+        } else if name == CompactionProgress.fileName {
+            hasProgress = true
         } else if let offset = LogPaths.offset(in: name, suffix: ".log.swap") {
             swapped.append(offset)
         } else if let offset = LogPaths.offset(in: name, suffix: ".log" + LogPaths.split) {

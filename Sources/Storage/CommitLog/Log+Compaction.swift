@@ -44,6 +44,28 @@ extension Log {
         return true
     }
 
+    // MARK: - Progress
+
+    func setProgress(_ progress: CompactionProgress) throws(DiskError) {
+        compaction.roundEnded(progress)
+        if config.storesProgress, progress.cleanOffset > 0 { try progress.write(to: store) }
+    }
+
+    func loadProgress() throws(DiskError) {
+        // Recovery or `log truncate` may have shortened the log.
+        guard let progress = try CompactionProgress.read(from: store),
+            progress.cleanOffset <= active.baseOffset,
+            !Canary.forgetsCompaction.isChosen
+        else { return try resetProgress() }
+        compaction.roundEnded(progress)
+    }
+
+    /// Call before records below the clean offset are replaced or added.
+    func resetProgress() throws(DiskError) {
+        try CompactionProgress.removeDurably(from: store)
+        compaction.roundEnded(CompactionProgress())
+    }
+
     // MARK: - Removal history
 
     var removalsPath: String { directory + "/" + RemovalHistory.fileName }
@@ -101,6 +123,11 @@ extension Log {
     /// For a log that is an exact copy of `original`.
     package func takeRemovals(of original: Log) throws(DiskError) {
         try setRemovals(original.compaction.removals, stores: original.compaction.areRemovalsStored)
+        // The copy's segments end at other offsets, and the active one cannot be clean.
+        var progress = original.compaction.progress
+        progress.cleanOffset = min(progress.cleanOffset, active.baseOffset)
+        progress.pending.removeAll { [end = progress.cleanOffset] in $0.end > end }
+        try setProgress(progress)
     }
 
     private func setRemovals(_ history: RemovalHistory, stores: Bool) throws(DiskError) {

@@ -23,7 +23,7 @@ extension Log {
                 defer { disk.close(file) }
                 guard try disk.size(file) == 0 else { throw DiskError(.exists, "create", path) }
             }
-            for name in names where ManifestFiles.Name.parse(name) != nil || name == RemovalHistory.fileName {
+            for name in names where ManifestFiles.Name.parse(name) != nil || name == RemovalHistory.fileName || name == CompactionProgress.fileName {
                 try disk.remove(log.directory + "/" + name)
             }
             try checkpoints?.willMake(topicPartition, topicID)

@@ -31,6 +31,7 @@ extension Log {
         throws(DiskError)
     {
         let batchesEnd = try endOfBatches(before: position, inSegment: index) ?? end
+        if segments[index].baseOffset < compaction.progress.cleanOffset { try resetProgress() }
         try checkpoints?.willCut(topicPartition, topicID, to: end, recoveryPoint: batchesEnd)
         store.syncs.limitRecoveryPoint(to: batchesEnd)
         reader.willCut(to: end, at: position)
@@ -96,6 +97,7 @@ extension Log {
             do throws(DiskError) { try tail?.flush() } catch {
                 guard error.isResourceShortage else { throw error }
             }
+            try resetProgress()
             try store.manifest.discard()
             try checkpoints?.willCut(topicPartition, topicID, to: offset)
             try willDelete(below: offset)

@@ -364,7 +364,7 @@ package struct LogCompaction {
         let progress = CompactionProgress(cleanOffset: min(gathered, plan.end), isUnfinished: gathered < plan.end, pending: filter?.pending ?? [])
         _ = try replace { log throws(LogError) in
             guard log.compaction.truncationCount == plan.truncationCount else { throw .stale }
-            log.compaction.roundEnded(progress)
+            do throws(DiskError) { try log.setProgress(progress) } catch { throw .disk(error) }
             return true
         }
     }

@@ -162,6 +162,7 @@ extension Log {
         }
         guard recoveryPoint >= startOffset else { throw .stale }
         do throws(DiskError) {
+            try resetProgress()
             try store.manifest.discard()
             try checkpoints?.lowerStart(topicPartition, topicID, to: start, recoveryPoint: recoveryPoint)
             sequencer.setStart(start)

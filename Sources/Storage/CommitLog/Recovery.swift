@@ -49,6 +49,7 @@ struct Recovery {
         for target in mustSync { try disk.sync(target) }
         log.store.finishRecovery()
         try settleStart()
+        if inventory.hasProgress { try log.loadProgress() }
         try log.loadRemovals(isStored: inventory.hasRemovals, probes: start.mayPredateRemovalHistory, now: now)
         log.reader.show(log.compaction.removals)
         if inventory.hasRemovals, !log.compaction.areRemovalsStored { report.warnings.append("\(log.removalsPath) is corrupt; rebuilt it from the batches") }
