@@ -14,6 +14,8 @@ final class LogScrub: Work, @unchecked Sendable {
     enum Phase: Sendable { case reading, paused, damaged, done }
     enum CopyReason { case compactedBatch, unreadable(DiskError), abortedIndex(path: String) }
 
+    typealias Position = (partition: TopicPartition, offset: Offset)
+
     private(set) var phase = Phase.reading
     /// The one that is read, and what is damaged there.
     private(set) var partition: Partition?
@@ -30,8 +32,12 @@ final class LogScrub: Work, @unchecked Sendable {
     private(set) var needingCopy: [(partition: Partition, reason: CopyReason)] = []
     private(set) var failure: (disk: BrokerDisk, error: DiskError)?
 
-    private var waiting: [(partition: Partition, from: Offset)]
+    /// The next one is last.
+    private var waiting: [(partition: Partition, from: Offset, isSuspect: Bool)]
     private var next: Offset = 0
+    /// Fixed when the partition's turn comes, because its producers may be faster than the scan.
+    private var end: Offset = 0
+    private var isSuspect: Bool = false
     private var isCompacted = false
     private var aborts: AbortedIndexCheck = AbortedIndexCheck()
     private var offered: [UInt8] = []
@@ -41,13 +47,21 @@ final class LogScrub: Work, @unchecked Sendable {
     private static let closedLogCost = 15
 
     /// - Parameter bytesAtOnce: the round is to be through when the next one is due.
-    init(_ partitions: [Partition], bytesAtOnce: Int = 4 << 20) {
-        waiting = partitions.reversed().map { ($0, 0) }
+    init(_ partitions: [Partition], from position: Position? = nil, bytesAtOnce: Int = 4 << 20) {
+        waiting = partitions.reversed().filter { $0.id >= position?.partition ?? $0.id }.map {
+            ($0, $0.id == position?.partition ? position?.offset ?? 0 : 0, false)
+        }
         self.bytesAtOnce = max(4 << 20, bytesAtOnce)
     }
 
+    /// Where the scan of all logs continues. Nil if it has ended.
+    var position: Position? {
+        if let partition, !isSuspect { return (partition.id, next) }
+        return waiting.last { !$0.isSuspect }.map { ($0.partition.id, $0.from) }
+    }
+
     /// Somebody found records from that offset on that make no sense: they come first. Not while it runs.
-    func begin(with partition: Partition, from offset: Offset) { waiting.append((partition, offset)) }
+    func begin(with partition: Partition, from offset: Offset) { waiting.append((partition, offset, true)) }
 
     func goOn() { (phase, needingCopy) = (.reading, []) }
 
@@ -84,7 +98,7 @@ final class LogScrub: Work, @unchecked Sendable {
                 phase = .done
                 return false
             }
-            guard let reader = partition.reader, next < partition.highWatermark else {
+            guard let reader = partition.reader, next < min(end, partition.highWatermark) else {
                 leave()
                 partitionsLeft -= 1
                 continue
@@ -125,8 +139,9 @@ final class LogScrub: Work, @unchecked Sendable {
     }
 
     private func take() -> Partition? {
-        guard let (partition, from) = waiting.popLast() else { return nil }
+        guard let (partition, from, isSuspect) = waiting.popLast() else { return nil }
         (self.partition, next, aborts) = (partition, from, AbortedIndexCheck())
+        (end, self.isSuspect) = (partition.highWatermark, isSuspect)
         isCompacted = partition.storage.isCompacted
         return partition
     }

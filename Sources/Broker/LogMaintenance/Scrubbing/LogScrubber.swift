@@ -1,7 +1,5 @@
 import BrokerRuntime
 import CommitLog
-import Configuration
-import CoreProperties
 import HashTreeCollections
 import Metadata
 package import Partitions
@@ -12,8 +10,6 @@ package import Vocabulary
 /// Verifies this broker's logs in the background, and repairs corrupt batches from other replicas or the bucket.
 package final class LogScrubber {
     private static let suspectsMax: Int = 100
-    /// After a start, recovery and catching up need the disk more.
-    private static let firstRoundDelayMs: Int64 = 60_000
 
     private let loop: ControlEnvironment
     private let disks: DiskMonitor
@@ -21,7 +17,7 @@ package final class LogScrubber {
     /// The current round, while it waits for the next tick.
     private var paused: LogScrub?
     private var isRunning: Bool = false
-    private var nextRound: Instant?
+    private let schedule: ScrubSchedule
     /// Reported corruption, which the next step checks first.
     private var suspects: [(partition: Partition, from: Offset)] = []
     private var unreadable: UnreadableSegments = UnreadableSegments()
@@ -32,6 +28,7 @@ package final class LogScrubber {
         self.loop = loop
         self.disks = disks
         self.losses = losses
+        schedule = ScrubSchedule(loop: loop)
     }
 
     /// A follower reports the same corruption until it is repaired.
@@ -49,25 +46,14 @@ package final class LogScrubber {
         for (partition, offset) in unreadable.take(among: loop.schedule.partitions()) {
             suspect(partition, from: offset)
         }
-        guard !isRunning, let scrub = paused.take() ?? (suspects.isEmpty ? dueRound() : LogScrub([])) else {
+        guard !isRunning, let scrub = paused.take() ?? (suspects.isEmpty ? schedule.takeDue() : LogScrub([]))
+        else {
             return
         }
         for (partition, offset) in suspects { scrub.begin(with: partition, from: offset) }
         (suspects, isRunning) = ([], true)
         scrub.goOn()
         run(scrub)
-    }
-
-    private func dueRound() -> LogScrub? {
-        let intervalMs = loop.configs[LogProperties.scrubIntervalMs]
-        guard intervalMs > 0 else { return nil }
-        let due = nextRound ?? loop.now.adding(milliseconds: min(intervalMs, Self.firstRoundDelayMs))
-        nextRound = loop.now < due ? due : loop.now.adding(milliseconds: intervalMs)
-        guard loop.now >= due else { return nil }
-        // Twice the rate that would just finish within the interval.
-        let bytesPerSecond = loop.schedule.logBytes / max(1, intervalMs / 1000) * 2
-        return LogScrub(
-            loop.schedule.partitions { $0.highWatermark > 0 }, bytesAtOnce: Int(bytesPerSecond))
     }
 
     private func run(_ scrub: LogScrub) {
@@ -139,6 +125,7 @@ package final class LogScrubber {
             }
         }
         isRunning = false
+        schedule.stepEnded(scrub)
         guard scrub.phase == .done else { return paused = scrub }
         repairedCount += scrub.mended
         lostCount += scrub.lost

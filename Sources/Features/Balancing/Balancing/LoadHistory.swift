@@ -1,3 +1,5 @@
+package import Vocabulary
+
 /// One replica's size and write rate over days. Retention makes the size a sawtooth and traffic comes in bursts, so a
 /// placement that is based on one sample is soon wrong.
 package struct LoadHistory: Sendable {
@@ -30,6 +32,20 @@ package struct LoadHistory: Sendable {
     private var retention: (bytes: Int64, ms: Int64) = (-1, -1)
 
     package init() {}
+
+    package init(_ input: inout FieldReader) throws(FieldError) {
+        (observedMs, mean, currentAgeMs) = try (input.zigzag64(), Double(input.zigzag64()), input.zigzag64())
+        current = try Peaks(bytes: input.zigzag64(), segmentBytes: input.zigzag64())
+        previous = try Peaks(bytes: input.zigzag64(), segmentBytes: input.zigzag64())
+        retention = try (input.zigzag64(), input.zigzag64())
+    }
+
+    package func write(to output: inout FieldWriter) {
+        for value in [
+            observedMs, meanBytesPerSecond, currentAgeMs, current.bytes, current.segmentBytes, previous.bytes,
+            previous.segmentBytes, retention.bytes, retention.ms,
+        ] { output.put(zigzag: value) }
+    }
 
     package var meanBytesPerSecond: Int64 { Int64(mean) }
 

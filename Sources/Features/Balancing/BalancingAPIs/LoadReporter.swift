@@ -12,21 +12,26 @@ import Vocabulary
 
 /// Measures this broker's free space, and its replicas' sizes and write rates.
 final class LoadReporter: LoopService {
+    private static let samplesPerSave: Int = 20
+
     private let loop: ControlEnvironment
     private let inventory: LogDirectoryInventory
     private var writes: WriteRates
     private var histories: [TopicIDPartition: LoadHistory] = [:]
+    private let file: ProgressFile
+    private var sampleCount: Int = 0
     private var recordedAt: Instant
     private var sampledVisits: UInt64 = 0
 
     init(loop: ControlEnvironment, inventory: LogDirectoryInventory) {
-        (self.loop, self.inventory) = (loop, inventory)
+        (self.loop, self.inventory, file) = (loop, inventory, ProgressFile("load-history", loop: loop))
         (writes, recordedAt) = (WriteRates(intervalMs: 0, samplesMax: 10, now: loop.now), loop.now)
     }
 
     /// Needs no timer, because the loop's maintenance wakes it often enough.
     func advance() {
         guard loop.now >= writes.nextSample else { return }
+        file.load { [unowned self] in try readHistories(&$0) }
         writes.intervalMs = min(max(500, Int64(loop.configs[BalancerProperties.intervalMs]) / 2), 30_000)
         // Maintenance visits every log that has changed.
         let visits: UInt64 = loop.schedule.visits
@@ -51,7 +56,24 @@ final class LoadReporter: LoopService {
             }
             updated[key] = history
         }
-        histories = updated
+        (histories, sampleCount) = (updated, sampleCount + 1)
+        if sampleCount.isMultiple(of: Self.samplesPerSave) { file.save(writeHistories) }
+    }
+
+    private func writeHistories(_ output: inout FieldWriter) {
+        output.put(histories.filter { $0.value.meanBytesPerSecond > 0 }.sorted { $0.key < $1.key }) {
+            output, entry in
+            output.put(entry.key.topic)
+            output.put(zigzag: entry.key.partition)
+            entry.value.write(to: &output)
+        }
+    }
+
+    private func readHistories(_ input: inout FieldReader) throws(FieldError) {
+        for _ in 0..<(try input.count(itemBytesMin: 26)) {
+            let key = try TopicIDPartition(topic: input.uuid(), partition: input.zigzag32())
+            histories[key] = try LoadHistory(&input)
+        }
     }
 
     private func sample(of partition: Partition) -> LoadHistory.Sample {

@@ -38,6 +38,21 @@ struct LogScrubTests {
         #expect(disk.count(.read) > 1, "the other partition was read, too")
     }
 
+    @Test func `a scan continues at its position, which a reported corruption does not move`() throws {
+        let partitions = try (0..<3).map(makePartition)
+        for path in disk.paths where path.hasSuffix(".log") { disk.corrupt(path, at: try #require(disk.bytes(of: path)).count - 1) }
+        let scrub = LogScrub(partitions, from: (partitions[1].id, 1))
+        scrub.begin(with: partitions[0], from: 0)
+        while scrub.step() {}
+        #expect(scrub.partition === partitions[0] && scrub.position?.partition == partitions[1].id)
+        scrub.giveUp()
+        while scrub.step() {}
+        #expect(scrub.partition === partitions[2] && scrub.position?.partition == partitions[2].id)
+        scrub.giveUp()
+        while scrub.step() {}
+        #expect(scrub.phase == .done && scrub.position == nil)
+    }
+
     @Test func `a batch that has rotted is asked for`() throws {
         let partition = try makePartition(0)
         let path = try #require(disk.paths.first { $0.hasSuffix(".log") })

@@ -1,5 +1,6 @@
 import Balancing
 import Testing
+import Vocabulary
 
 struct LoadHistoryTests {
     private static let hourMs: Int64 = 3_600_000
@@ -48,5 +49,15 @@ struct LoadHistoryTests {
         #expect((1000...1040).contains(history.meanBytesPerSecond))
         write(3000, minutes: 3 * 1440)
         #expect((2850...3000).contains(history.meanBytesPerSecond))
+    }
+
+    @Test func `a stored history keeps its peak and its mean`() throws {
+        var (history, output) = (LoadHistory(), FieldWriter())
+        history.add(.init(bytes: 1500), written: 7000, afterMs: 1000)
+        history.write(to: &output)
+        var input = FieldReader(output.bytes)
+        let stored = try LoadHistory(&input)
+        #expect(stored.peakBytes(now: .init(bytes: 1000)) == 1500)
+        #expect(stored.meanBytesPerSecond == 7000 && stored.observedMs == 1000)
     }
 }
