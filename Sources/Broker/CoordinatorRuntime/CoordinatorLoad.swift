@@ -37,12 +37,14 @@ final class CoordinatorLoad: Work, @unchecked Sendable {
     private let reader: LogReader
     private let truncationCount: Int
     private let removals: RemovalHistory.Mark
+    private let now: Moment
     private let scratch = CodecScratch()
 
     private static let bytesAtOnce = 1 << 20
     private static let unpackedBytesMax = 256 << 20
 
-    init(_ reader: LogReader, into machine: any CoordinatorMachine) {
+    init(_ reader: LogReader, into machine: any CoordinatorMachine, now: Moment) {
+        self.now = now
         self.machine = machine
         self.reader = reader
         truncationCount = reader.cutCount
@@ -57,7 +59,10 @@ final class CoordinatorLoad: Work, @unchecked Sendable {
             // The tombstone or marker of a record that was already replayed may be gone.
             let mark = reader.history.removals.mark
             if next < min(end, mark.offset), mark != removals { throw LogError.stale }
-            guard !bytes.isEmpty else { return machine.prepare() }
+            guard !bytes.isEmpty else {
+                machine.turn(to: now)
+                return machine.prepare()
+            }
             var at = 0
             while at < bytes.count {
                 let header = try BatchHeader(bytes.span.bytes, at: at)
@@ -87,6 +92,8 @@ final class CoordinatorLoad: Work, @unchecked Sendable {
         }
         // Compaction leaves empty batches behind.
         if header.recordCount == 0 { return }
+        let time: Timestamp = header.maxTimestamp > 0 ? Timestamp(milliseconds: header.maxTimestamp) : now.timestamp
+        machine.turn(to: Moment(instant: now.instant, timestamp: time, expiryTime: 0))
         if header.isControl {
             guard let marker = TransactionMarker(batch, header) else {
                 throw Problem(cause: .unsupported, offset: Offset(header.baseOffset), reason: "control record is not a transaction marker")

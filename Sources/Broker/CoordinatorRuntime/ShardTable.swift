@@ -65,7 +65,7 @@ final class ShardTable<Machine: CoordinatorMachine> {
             []
         } completion: { [unowned self] appended in
             guard appended.failure == nil else { return unload(shard, reloadAfterMs: Self.staleRetryMs) }
-            let load = CoordinatorLoad(reader, into: shard.machine)
+            let load = CoordinatorLoad(reader, into: shard.machine, now: loop.turn.now)
             loop.work.run(load, in: .maintenance(partition.disk)) { [unowned self] in finish(load, of: shard)
             }
         }

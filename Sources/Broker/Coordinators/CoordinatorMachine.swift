@@ -8,6 +8,7 @@ package import Wire
 /// keeps answers back until the records are committed, and drops the whole machine when they will not be: another reads them anew.
 package protocol CoordinatorMachine: AnyObject {
     var image: ClusterImage { get set }
+    /// During a replay, the timestamp is that of the records which follow.
     func turn(to now: Moment)
 
     /// What earlier coordinators wrote, in its order.

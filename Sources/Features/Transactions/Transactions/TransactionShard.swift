@@ -12,6 +12,8 @@ package final class TransactionShard: CoordinatorMachine {
         case late(ExactText)
         /// Those who wait for a transaction to complete have waited long enough.
         case waits(ExactText)
+        /// The clock was in doubt when the ids were loaded, so their expiries are too late.
+        case clock
     }
 
     /// A request about one id. It waits while the id's last transaction is not complete.
@@ -120,6 +122,7 @@ package final class TransactionShard: CoordinatorMachine {
 
     package func wake() {
         deleteSupersededSpellings()
+        if now.expiryTime < now.timestamp { correctExpiries() }
         for (key, transaction) in transactions.sorted(by: { $0.key < $1.key }) {
             let id = key.text
             switch transaction.state {
@@ -218,6 +221,11 @@ package final class TransactionShard: CoordinatorMachine {
         expiries.set(id.exact, at: now.instant.adding(milliseconds: min(max(0, leftMs), settings.expirationMs)))
     }
 
+    private func correctExpiries() {
+        if now.expiryTime < now.timestamp { return deadlines.set(.clock, at: now.instant.adding(milliseconds: Self.graceMs)) }
+        for (id, transaction) in transactions.sorted(by: { $0.key < $1.key }) where expiries.isSet(id) { setExpiry(of: id.text, transaction) }
+    }
+
     // MARK: - Questions
 
     func ask(_ content: Question.Content, _ id: String, _ caller: Caller) {
@@ -266,6 +274,7 @@ package final class TransactionShard: CoordinatorMachine {
             switch timer {
             case .late(let id): abortLate(id.text)
             case .waits(let id): refuseLate(id.text)
+            case .clock: correctExpiries()
             }
         }
         while let id = expiries.takeDue(at: now.instant) { forget(id.text) }

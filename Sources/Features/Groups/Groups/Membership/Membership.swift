@@ -55,7 +55,8 @@ final class Membership<Member: GroupMember> {
 
     // MARK: - Changes
 
-    func apply(epoch: Int32) { self.epoch = epoch }
+    /// The epoch's record dates the last member's departure, once compaction has removed that member's tombstones.
+    func apply(epoch: Int32) { (self.epoch, emptySince) = (epoch, desk.now.timestamp) }
     func apply(targetEpoch: Int32) { self.targetEpoch = targetEpoch }
 
     /// - Returns: the member's previous state.

@@ -96,6 +96,8 @@ final class QueueLoad {
         case .earliest: finish(at: log.start)
         case .latest where log.isHighWatermarkStale: completion(.failure(.offsetNotAvailable))
         case .latest: finish(at: log.highWatermark)
+        // A starting broker has yet to compare its clock.
+        case .byDuration where loop.turn.now.expiryTime == 0: completion(.failure(.offsetNotAvailable))
         case .byDuration(let milliseconds):
             let time = Timestamp(milliseconds: max(0, loop.turn.now.expiryTime.milliseconds - milliseconds))
             let lookUp = TieredLookUp(.time(time), in: log.records, bound: Offset(log.highWatermark))
