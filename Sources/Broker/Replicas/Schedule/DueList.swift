@@ -1,3 +1,5 @@
+import Vocabulary
+
 /// What is due when, earliest first; of the same time, first come, first served. A binary heap: nothing is visited before its time.
 struct DueList<Time: Comparable, Item> {
     private struct Entry {
@@ -12,6 +14,7 @@ struct DueList<Time: Comparable, Item> {
     private var added: UInt64 = 0
 
     var isEmpty: Bool { entries.isEmpty }
+    var count: Int { entries.count }
     var next: Time? { entries.first?.time }
 
     mutating func add(_ item: Item, at time: Time) {
@@ -35,6 +38,11 @@ struct DueList<Time: Comparable, Item> {
             sink()
         }
         return (first.item, first.time)
+    }
+
+    /// A sorted array is a valid heap.
+    mutating func removeAll(where isObsolete: (Item, Time) -> Bool) {
+        entries = entries.filter { !isObsolete($0.item, $0.time) }.sorted { $0.isBefore($1) }
     }
 
     private mutating func sink() {

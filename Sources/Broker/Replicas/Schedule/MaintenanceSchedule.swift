@@ -162,6 +162,11 @@ package final class MaintenanceSchedule {
         }
         if now.timestamp.milliseconds < lastTime.milliseconds - 1000 { clockWentBack(to: now.timestamp) }
         lastTime = now.timestamp
+        // A deleted log's entry would stay until it is due, which may be never.
+        if retention.count > 2 * entries.count + 64 {
+            var seen: Set<TopicIDPartition> = []
+            retention.removeAll { entries[$0]?.retentionDue != $1 || !seen.insert($0).inserted }
+        }
         while let (id, time) = retention.takeNext(at: now.timestamp) {
             guard entries[id]?.retentionDue == time else { continue }  // Another time has been set since.
             entries[id]!.retentionDue = nil

@@ -42,7 +42,10 @@ final class PeriodicTasks: ControllerPart {
     private func removeExpiredZnodes() {
         guard nextZnodeSweep <= now else { return }
         nextZnodeSweep = now.adding(milliseconds: state.coordinationSettings.containerCheckMs)
-        for path in state.coordination.nodesDue(at: turn.now.expiryTime, limit: 1000) {
+        let due = state.coordination.nodesDue(at: turn.now.expiryTime, limit: 1000)
+        // More may be waiting.
+        if due.count == 1000 { nextZnodeSweep = min(nextZnodeSweep, now.adding(milliseconds: 200)) }
+        for path in due {
             proposer.beginCommand()
             proposer.proposeIfAccepted(.deleteContainer(path: path))
         }

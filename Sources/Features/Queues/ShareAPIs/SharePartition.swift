@@ -25,7 +25,9 @@ final class SharePartition {
     private var active: Active?
     private var isLoading: Bool = false
     private var loadFailures: Int = 0
-    private var isRetired: Bool = false
+    private(set) var isRetired: Bool = false
+    /// It has no work until the next request or timer. The queues of a deleted group stay so until they retire.
+    private(set) var isDormant: Bool = false
     private var isServing: Bool = false
     private var mustServeAgain: Bool = false
     /// In order of arrival. Those that have stopped fetching are skipped.
@@ -108,6 +110,7 @@ final class SharePartition {
 
     /// Called every second.
     func check() {
+        if isDormant, loop.now <= usedAt.adding(milliseconds: Self.idleMs) { return }
         guard scope.isLed else { return retire(.notLeaderOrFollower) }
         fetches.removeAll { !$0.isFetching }
         afterLoad.removeAll { $0.call?.isComplete == true }
@@ -127,6 +130,8 @@ final class SharePartition {
         }
         let isSettled =
             active.writer.isIdle && active.queue.count(.acquired) + active.queue.count(.failed) == 0
+        isDormant = isSettled && !isFetched && expiry == nil
+        if isDormant { active.source.dropCache(all: true) }
         if isSettled, loop.now > usedAt.adding(milliseconds: Self.idleMs) { retire(nil) }
         // Only a write shows that a group with undeliverable dead letters was deleted.
         if !isSettled, loop.now > active.writer.confirmedAt.adding(milliseconds: Self.idleMs) {
@@ -211,6 +216,7 @@ final class SharePartition {
     /// Does whatever has become possible. Follows every change of the queue, the log or the time.
     func serve() {
         guard let active, !isRetired else { return }
+        isDormant = false
         // Completing a call can lead back here.
         if isServing { return mustServeAgain = true }
         isServing = true

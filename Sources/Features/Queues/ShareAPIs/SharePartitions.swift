@@ -18,7 +18,10 @@ package final class SharePartitions: PartitionObserver {
         send(.expire(group: $0, $1, $2), about: $0)
     }
     private var groups: [ExactText: [TopicIDPartition: SharePartition]] = [:]
+    /// Retired ones stay until the next check, because many can retire at once.
     private var byPartition: [ObjectIdentifier: [SharePartition]] = [:]
+    /// Likewise, in the order of their creation.
+    private var all: [SharePartition] = []
     /// A connection has one request at a time.
     private var calls: [SessionToken: PendingShareCall] = [:]
     /// Those that came on another connection than their session's, by session.
@@ -122,6 +125,7 @@ package final class SharePartitions: PartitionObserver {
         let created = SharePartition(scope, services) { [unowned self] in remove($0) }
         groups[group, default: [:]][key] = created
         byPartition[ObjectIdentifier(partition), default: []].append(created)
+        all.append(created)
         scheduleCheck()
         return .success(created)
     }
@@ -131,11 +135,9 @@ package final class SharePartitions: PartitionObserver {
     }
 
     private func remove(_ retired: SharePartition) {
-        let (group, id) = (retired.scope.group, ObjectIdentifier(retired.scope.partition))
+        let group: String = retired.scope.group
         groups[group]?[retired.scope.key] = nil
         if groups[group]?.isEmpty == true { groups[group] = nil }
-        byPartition[id]?.removeAll { $0 === retired }
-        if byPartition[id]?.isEmpty == true { byPartition[id] = nil }
     }
 
     // MARK: - Events
@@ -143,16 +145,20 @@ package final class SharePartitions: PartitionObserver {
     package var isObserving: Bool { !byPartition.isEmpty }
 
     package func partitionAdvanced(_ partition: Partition) {
-        for shared in byPartition[ObjectIdentifier(partition)] ?? [] { shared.serve() }
+        for shared in byPartition[ObjectIdentifier(partition)] ?? [] where !shared.isDormant {
+            shared.serve()
+        }
     }
 
     private func scheduleCheck() {
-        guard !isCheckScheduled, !groups.isEmpty else { return }
+        guard !isCheckScheduled, !all.isEmpty else { return }
         isCheckScheduled = true
         loop.timers.schedule(at: loop.now.adding(milliseconds: Self.checkIntervalMs)) { [unowned self] in
             isCheckScheduled = false
-            for group in groups.keys.sorted() {
-                for partition in partitions(of: group.text) { partition.check() }
+            for partition in all where !partition.isRetired { partition.check() }
+            if all.contains(where: \.isRetired) {
+                all = all.filter { !$0.isRetired }
+                byPartition = Dictionary(grouping: all) { ObjectIdentifier($0.scope.partition) }
             }
             scheduleCheck()
         }

@@ -83,7 +83,8 @@ final class PointExpiry {
                     let retention = PointRetention(
                         points, completeID: schedule.completeID, retentionMs: retentionMs,
                         now: loop.turn.now.expiryTime)
-                    let expired = older.filter { name in !retention.kept.contains { $0.name == name } }
+                    let kept = Set(retention.kept.map(\.name))
+                    let expired = older.filter { !kept.contains($0) }
                     let unmarked =
                         loop.remoteSettings.retainsPoints ? expired.filter { !marked.contains($0) } : []
                     inSequence(
@@ -113,7 +114,8 @@ final class PointExpiry {
         _ names: [String], _ layout: BucketLayout, _ steps: BucketSteps,
         then next: @escaping ([PointRetention.Summary]) -> Void
     ) {
-        summaries = summaries.filter { names.contains($0.key) }
+        let wanted = Set(names)
+        summaries = summaries.filter { wanted.contains($0.key) }
         // A point that cannot be read is not given up for that: the next attempt may succeed.
         inSequence(names.filter { summaries[$0] == nil }[...]) { [self] name, proceed in
             steps.onDataLoss {
