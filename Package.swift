@@ -96,7 +96,7 @@ let modules: [Module] = [
     Module("Cluster/Consensus", uses: "Vocabulary"),
     Module("Cluster/Controller", optimize: .size, uses: "Configuration CoreProperties HashTreeCollections Metadata Vocabulary"),
     Module("Cluster/Coordination", uses: "HashTreeCollections Vocabulary"),
-    Module("Cluster/CoreProperties", optimize: .off, uses: "Configuration"),
+    Module("Cluster/CoreProperties", optimize: .off, uses: "Configuration Vocabulary"),
     Module("Cluster/Metadata", optimize: .size, uses: "Configuration CoreProperties HashTreeCollections TreeUpdates Vocabulary"),
     Module("Cluster/MetadataLog", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Consensus Controller Coordination CoreProperties Metadata Partitions Ports Records Vocabulary"),
     Module("Cluster/Peers", optimize: .size, uses: "Authentication BrokerRuntime Consensus Coordination Metadata MetadataLog Vocabulary"),

@@ -1,3 +1,5 @@
+package import Vocabulary
+
 /// What a configuration's value is. Kafka's numbers, as DescribeConfigs tells them.
 package enum ConfigType: Int8, Sendable {
     case boolean = 1, string = 2, int = 3, short = 4, long = 5, double = 6, list = 7, `class` = 8, password =
@@ -85,7 +87,7 @@ package struct ConfigDefinition: Sendable {
     package let isListed: Bool
     /// Broker configurations that give a topic's value, or other units of a broker's own. The first that is set wins.
     package let synonyms: [ConfigSynonym]
-    package let memoryDivisor: Int?
+    package let memory: MemoryBudget.Purpose?
     let summary: String
 
     package var isSensitive: Bool { type == .password }

@@ -1,4 +1,4 @@
-import Vocabulary
+package import Vocabulary
 
 /// The declaration of a property. A `SettingSource` returns its value.
 package struct Setting<Value: SettingValue>: AnySetting {
@@ -9,14 +9,14 @@ package struct Setting<Value: SettingValue>: AnySetting {
     ///   - type: the type that clients see, if it does not follow from `Value`.
     ///   - reach: of a broker property. The other scopes can always change at run time.
     ///   - synonyms: the broker properties that supply the value if this one is not set, the strongest first.
-    ///   - memoryDivisor: for a large memory limit. On a small host, the default is at most this part of the memory.
+    ///   - memory: for a memory limit, whose default is at most this share of the budget.
     ///   - isDefaultHidden: clients see no default, because Kafka has none. The summary states it instead.
     package init(
         _ name: String, _ defaultValue: Value, in validator: ConfigValidator = .any,
         as type: ConfigType = Value.configType, of scope: ConfigDefinition.Scope = .broker,
         reach: ConfigDefinition.Reach = .readOnly, effect: ConfigDefinition.Effect = .now,
         ofListeners: Bool = false, isListed: Bool = true, from synonyms: [ConfigSynonym] = [],
-        memoryDivisor: Int? = nil, isDefaultHidden: Bool = false,
+        memory: MemoryBudget.Purpose? = nil, isDefaultHidden: Bool = false,
         _ summary: String
     ) {
         self.defaultValue = defaultValue
@@ -26,7 +26,7 @@ package struct Setting<Value: SettingValue>: AnySetting {
             scope: scope,
             reach: scope == .broker ? reach : .clusterWide, effect: effect,
             isListeners: ofListeners || reach == .perListener, isListed: isListed, synonyms: synonyms,
-            memoryDivisor: memoryDivisor,
+            memory: memory,
             summary: isDefaultHidden ? "\(summary) Unset: \(text ?? "none")." : summary)
     }
 

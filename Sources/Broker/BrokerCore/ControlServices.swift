@@ -151,6 +151,7 @@ package final class ControlServices: LoopService {
         }
         syncer.resumeJournalRounds()
         maintenance.tick()
+        loop.broker.memory.sample(at: loop.now)
         loop.broker.metrics.topicTraffic.measure(in: loop.broker.topology.current(), now: loop.now)
         publishMetrics()
     }

@@ -1,6 +1,7 @@
+import CommitLog
 package import Partitions
 import Synchronization
-import Vocabulary
+package import Vocabulary
 
 /// One broker: what its loops share. Each part guards itself; there is no lock over the whole.
 ///
@@ -12,6 +13,7 @@ package final class Broker: Sendable {
     package let disks: [BrokerDisk]
     package let topology: SharedTopology
     package let metrics = Metrics()
+    package let memory: MemoryMonitor
     package let rootLogger = RootLogger()
     package let quorum: QuorumShared
     package let readiness: Readiness
@@ -26,8 +28,10 @@ package final class Broker: Sendable {
 
     package init(
         config: BrokerConfig, clusterID: String, disks: [BrokerDisk], topology: Topology,
-        quorum: QuorumShared = QuorumShared()
+        quorum: QuorumShared = QuorumShared(), producerMemory: MemoryAccount = MemoryAccount()
     ) {
+        memory = MemoryMonitor(producers: producerMemory)
+        if let tails = disks.first?.tails.budget { memory.add(.writeBuffers) { (tails.usedBytes, tails.bytesMax, 0) } }
         self.quorum = quorum
         quotas = QuotaBuckets(config.quotas)
         loopLoads = LoopLoads(count: config.dataLoops)

@@ -49,6 +49,7 @@ package struct BrokerConfig: Sendable, SettingSource {
     package var journalBytesMax: Int64
     /// The operator has not set that limit, so a high throughput may raise it.
     package var journalFollowsThroughput: Bool = false
+    package var memoryBudget: MemoryBudget = MemoryBudget()
     package var tailBytesMax: Int
     package var tailWriteIntervalMs: Int64
     /// Nil: every request is allowed.
@@ -82,6 +83,9 @@ package struct BrokerConfig: Sendable, SettingSource {
         ignoredConfigs = IgnoredConfigs(catalogues)
         self.catalogues = catalogues
     }
+
+    /// A limit that each data loop has, lowered to fit the memory budget.
+    package func scaledPerLoop(_ limit: Int) -> Int { memoryBudget.scaled(limit, copies: dataLoops) }
 
     /// Ignores dynamic values. `effective(in:)` has those too.
     package func text(of definition: ConfigDefinition) -> String? {

@@ -1,5 +1,7 @@
 package import BrokerCore
 package import BrokerRuntime
+package import Requests
+package import Vocabulary
 
 /// The APIs that describe the cluster, and authentication.
 package struct ClusterFeature: Feature {
@@ -19,5 +21,16 @@ package struct ClusterFeature: Feature {
         ]
     }
 
-    package init(broker: Broker) {}
+    private let memory: MemoryMonitor
+    private let budget: MemoryBudget
+
+    package init(broker: Broker) { (memory, budget) = (broker.memory, broker.config.memoryBudget) }
+
+    package func addMetrics(to page: inout MetricsPage, now: Moment) {
+        memory.addMetrics(to: &page, budget: budget)
+    }
+
+    package func problems(on loop: LoopEnvironment) -> [StatusProblem] {
+        memory.problems(of: loop.broker.config.nodeID, at: loop.now)
+    }
 }

@@ -17,6 +17,7 @@ package final class LogMaintenance {
     /// By log directory.
     private let schedulers: [IOScheduler]
     private let roundEnded: () -> Void
+    private var producerSweep: (due: Instant?, refusals: Int) = (nil, 0)
 
     package init(
         loop: ControlEnvironment, disks: DiskMonitor, provisioner: LogProvisioner, isr: ISRProposer,
@@ -44,6 +45,7 @@ package final class LogMaintenance {
         let (directories, schedule) = (loop.directories, loop.schedule)
         let changes = directories.map { $0.disk.changes.take() }
         for (scheduler, changed) in zip(schedulers, changes) { scheduler.tick(changed: changed) }
+        freeProducerMemory()
         for var order in schedule.tick(changes, now: loop.turn.now) {
             schedulers[order.directory].takeCheckpoints(from: &order)
             let round = MaintenanceRound(
@@ -62,6 +64,27 @@ package final class LogMaintenance {
         savedReplicas.tick()
         savedTails.tick()
         provisioner.removeDueDirectories()
+    }
+
+    /// Otherwise an idle log would keep its producers for a day, and a full one until the next retention check.
+    private func freeProducerMemory() {
+        let memory: MemoryAccount = loop.broker.memory.producers
+        guard memory.isLow || memory.refusals > producerSweep.refusals,
+            producerSweep.due ?? loop.now <= loop.now
+        else { return }
+        producerSweep = (loop.now.adding(milliseconds: 60_000), memory.refusals)
+        let crowded = loop.schedule.partitions(whereProducerCount: {
+            ProducerLimit.expiresEarly(count: $0, memory)
+        })
+        for partition in crowded { loop.schedule.requestRetention(in: partition) }
+        if let first = crowded.first { warnOfEarlyExpiry(in: first) }
+    }
+
+    private func warnOfEarlyExpiry(in partition: Partition) {
+        loop.log(
+            .warning,
+            "Too many producers; idle ones expire early, so a late retry can be stored twice. Reuse producers.",
+            partition.id.logFields)
     }
 
     private func finish(_ round: MaintenanceRound) {
@@ -83,12 +106,7 @@ package final class LogMaintenance {
         for (partition, end) in round.awaitingUpload {
             loop.remoteTier?.localRetentionBlocked(in: partition, upTo: end)
         }
-        for partition in round.overProducerLimit {
-            loop.log(
-                .warning,
-                "Too many producers; idle ones expire early, so a late retry can be stored twice. Reuse producers.",
-                partition.id.logFields)
-        }
+        round.overProducerLimit.forEach(warnOfEarlyExpiry)
         if !round.expiries.isEmpty { loop.post(Mail(RetentionCheck(round.expiries), to: LoopID(0))) }
         loop.schedule.ended(round, now: loop.turn.now)
         for error in round.failures { disks.failed(loop.directories[round.order.directory].disk, error) }

@@ -6,6 +6,8 @@ package struct LogStatus: Sendable {
     package let marks: LogMarks
     package let sizeBytes: Int64
     package let segments: Int
+    /// Those in memory.
+    package let producerCount: Int
     package let isClosed: Bool
     /// It has records after its recovery point, or may become idle or be closed.
     package let needsCheckpoint: Bool
@@ -18,7 +20,7 @@ package struct LogStatus: Sendable {
 
     /// - Parameter isDurable: the journal has whatever the files lack.
     init(_ log: Log, highWatermark: Offset, isDurable: Bool, closesLogs: Bool, now: Timestamp) {
-        isClosed = false
+        (isClosed, producerCount) = (false, log.producerCount)
         marks = LogMarks(log, highWatermark: highWatermark)
         (sizeBytes, segments) = (log.sizeBytes, log.segmentCount)
         needsCheckpoint =
@@ -33,7 +35,7 @@ package struct LogStatus: Sendable {
     init(_ log: ClosedLog, of partition: TopicPartition, highWatermark: Offset, now: Timestamp) {
         marks = log.marks(highWatermark: highWatermark)
         (sizeBytes, segments) = (log.summary.sizeBytes, Int(log.summary.segmentCount))
-        (isClosed, needsCheckpoint, isUnsynced) = (true, false, false)
+        (isClosed, needsCheckpoint, isUnsynced, producerCount) = (true, false, false, 0)
         isUncommitted = highWatermark < log.summary.endOffset
         (nextRetention, nextFileRemoval, openTransaction) = (
             log.nextRetention(of: partition, now: now), nil, nil

@@ -34,10 +34,10 @@ final class DiskQueue {
     private static let checkMs: Int64 = 250
     /// A disk on which no job ends for so long counts as hung, like one on which no fsync does.
     private static let hungMs: Int64 = 2000
-    private static let bytesMax: Int = 32 << 20
     private static let openingMax: Int = WorkPlace.appendsPerLoopMax - 1
 
     let disk: BrokerDisk
+    private let bytesMax: Int
     private unowned let loop: LoopEnvironment
     private let needsStart: () -> Void
     private var writes: [Job] = []
@@ -51,9 +51,10 @@ final class DiskQueue {
 
     init(_ disk: BrokerDisk, loop: LoopEnvironment, needsStart: @escaping () -> Void) {
         (self.disk, self.loop, self.needsStart) = (disk, loop, needsStart)
+        bytesMax = max(8 << 20, loop.broker.config.scaledPerLoop(32 << 20))
     }
 
-    var isFull: Bool { heldBytes >= Self.bytesMax }
+    var isFull: Bool { heldBytes >= bytesMax }
     var isHung: Bool { progress.stalledMs >= Self.hungMs }
 
     /// Counts records that were copied to wait for this disk. Negative when they are freed.

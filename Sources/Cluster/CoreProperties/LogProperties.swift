@@ -1,4 +1,5 @@
 package import Configuration
+import Vocabulary
 
 /// The properties of log directories, journals and log maintenance.
 package enum LogProperties {
@@ -22,7 +23,7 @@ package enum LogProperties {
         "log.tail.max.bytes", 16 << 20, in: .atLeast(0), as: .long,
         """
         Memory for journaled records that are not in their segments yet, at most a sixteenth of the \
-        broker's memory. If unset, 8 MiB per core, from 16 to 256 MiB. \
+        broker's memory. If unset, 8 MiB per core, from 16 to 256 MiB, within its share of the memory budget. \
         0 writes each append at once. Needletail only.
         """)
     package static let tailWriteIntervalMs: Setting<Int64> = .init(
@@ -62,7 +63,7 @@ package enum LogProperties {
         "log.flush.offset.checkpoint.interval.ms", 60_000, in: .atLeast(0), as: .int,
         "How long after a change a log's recovery point is checkpointed.")
     package static let cleanerDedupeBufferSize: Setting<Int64> = .init(
-        "log.cleaner.dedupe.buffer.size", 128 << 20, reach: .clusterWide, memoryDivisor: 8,
+        "log.cleaner.dedupe.buffer.size", 128 << 20, reach: .clusterWide, memory: .compaction,
         "Memory for keys during compaction, about 32 bytes each. A log with more keys takes several rounds.")
     package static let cleanerIOMaxBytesPerSecond: Setting<Double> = .init(
         "log.cleaner.io.max.bytes.per.second", .greatestFiniteMagnitude, reach: .clusterWide,

@@ -1,4 +1,5 @@
 package import Configuration
+import Vocabulary
 
 /// The properties of listeners, connections and request sizes.
 package enum NetworkProperties {
@@ -31,7 +32,7 @@ package enum NetworkProperties {
         "Number of event loops that serve connections, appends and fetches. Records flow through as few of them as the load allows. 0 means one per core."
     )
     package static let queuedMaxRequestBytes: Setting<Int> = .init(
-        "queued.max.request.bytes", 256 << 20, in: .atLeast(-1), as: .long, memoryDivisor: 8,
+        "queued.max.request.bytes", 256 << 20, in: .atLeast(-1), as: .long, memory: .requests,
         "Memory for requests across all connections. At the limit, requests over 64 KiB wait unread. -1 or 0 means no limit."
     )
     package static let socketRequestMaxBytes: Setting<Int> = .init(
@@ -49,7 +50,8 @@ package enum NetworkProperties {
     )
     package static let maxConnections: Setting<Int> = .init(
         "max.connections", 2_147_483_647, in: .atLeast(0), reach: .clusterWide, ofListeners: true,
-        "Maximum number of Kafka and ZooKeeper protocol connections. The file descriptor limit also caps it.")
+        "Maximum number of Kafka and ZooKeeper protocol connections. If unset, the memory budget limits it. The file descriptor limit also caps it."
+    )
     package static let maxConnectionsPerIP: Setting<Int> = .init(
         "max.connections.per.ip", 2_147_483_647, in: .atLeast(0), reach: .clusterWide,
         "Maximum number of Kafka protocol connections from one IP address.")

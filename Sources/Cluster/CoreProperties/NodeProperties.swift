@@ -12,6 +12,10 @@ package enum NodeProperties {
     package static let brokerRack: Setting<String?> = .init(
         "broker.rack", nil,
         "Rack or zone of this broker. The replicas of a partition are spread across racks.")
+    package static let memoryBudgetBytes: Setting<Int?> = .init(
+        "memory.budget.bytes", nil, in: .atLeast(64 << 20), as: .long,
+        "The figure from which the memory limits follow. If unset, the cgroup's limit, or else half of the machine's memory. Needletail only."
+    )
     package static let numPartitions: Setting<Int> = .init(
         "num.partitions", 1, in: .atLeast(1), "Partition count of a new topic when the request gives none.")
     package static let defaultReplicationFactor: Setting<Int> = .init(
@@ -52,7 +56,8 @@ package enum NodeProperties {
     package static let all: [ConfigDefinition] = .init(settings: applied, withoutEffect: ignored)
 
     private static let applied: [any AnySetting] = [
-        nodeID, clusterID, brokerRack, numPartitions, defaultReplicationFactor, autoCreateTopicsEnable,
+        nodeID, clusterID, brokerRack, memoryBudgetBytes, numPartitions, defaultReplicationFactor,
+        autoCreateTopicsEnable,
         deleteTopicEnable, controllerQuotaWindowNum, controllerQuotaWindowSizeSeconds, quotaWindowNum,
         quotaWindowSizeSeconds, delegationTokenMaxLifetimeMs, delegationTokenExpiryTimeMs,
         delegationTokenExpiryCheckIntervalMs, remoteStorageEnable, remoteStorageURL,

@@ -1,3 +1,5 @@
+import Vocabulary
+
 /// The connections of an `HTTPLoop`, within limits on their number and on their buffers. A request's cost does not
 /// depend on the number of connections, unless a limit is exceeded.
 struct HTTPConnections {
@@ -8,15 +10,16 @@ struct HTTPConnections {
         fileprivate var byteCount: Int = 0
     }
 
-    private static let bytesMax: Int = 128 << 20
-
+    private let bytesMax: Int
     private let countMax: Int
     /// By the address of the `evhttp_connection`.
     private var entries: [Int: Entry] = [:]
     private var byteCount: Int = 0
     private var clock: Int = 0
 
-    init(countMax: Int) { self.countMax = countMax }
+    init(countMax: Int, budget: MemoryBudget) {
+        (self.countMax, bytesMax) = (countMax, budget.scaled(128 << 20))
+    }
 
     subscript(key: Int) -> Entry? { entries[key] }
 
@@ -45,7 +48,7 @@ struct HTTPConnections {
     mutating func setByteCount(_ count: Int, of key: Int) {
         guard let old = entries[key], !old.responder.isClosing else { return }
         (entries[key]!.byteCount, byteCount) = (count, byteCount + count - old.byteCount)
-        while byteCount - count > Self.bytesMax,
+        while byteCount - count > bytesMax,
             let (other, largest) = entries.lazy.filter({ $0.key != key }).max(by: {
                 $0.value.byteCount < $1.value.byteCount
             })

@@ -1,6 +1,7 @@
 import CEvent
 import Glibc
 import Host
+import Vocabulary
 
 /// The HTTP server's libevent loop, listener and connections. Confined to one thread: other threads post to the
 /// mailbox, and never hold a libevent pointer.
@@ -31,7 +32,7 @@ final class HTTPLoop {
     init(
         _ descriptor: Int32, _ mailbox: Mailbox<Message>,
         _ tls: (listener: ListenerTLS, refusals: RefusalLog)?,
-        _ timeouts: HTTPServer.Timeouts, _ connectionsMax: Int, _ isAllAPI: Bool,
+        _ timeouts: HTTPServer.Timeouts, _ connectionsMax: Int, _ budget: MemoryBudget, _ isAllAPI: Bool,
         _ admitBody: HTTPServer.AdmitBody?,
         _ respond: @escaping HTTPServer.Respond
     ) {
@@ -49,7 +50,7 @@ final class HTTPLoop {
         self.admitBody = admitBody
         self.respond = respond
         self.tls = tls
-        connections = HTTPConnections(countMax: connectionsMax)
+        connections = HTTPConnections(countMax: connectionsMax, budget: budget)
         evhttp_set_max_headers_size(http, HTTPRequestLimits.headBytesMax)
         evhttp_set_max_body_size(http, HTTPRequestLimits.bodyBytesMax)
         evhttp_set_allowed_methods(http, .max)  // Otherwise evhttp responds with 501 instead of our 405.

@@ -1,6 +1,6 @@
 package import Host
 import Platform
-import Vocabulary
+package import Vocabulary
 
 /// The HTTP port's server. One thread.
 ///
@@ -78,10 +78,10 @@ package final class HTTPServer: Sendable {
     ///   - isAllAPI: every path takes the methods and bodies of `/api/`.
     package init(
         _ listener: OpenListener, tls: (listener: ListenerTLS, refusals: RefusalLog)? = nil, timeouts: Timeouts = Timeouts(),
-        connectionsMax: Int = 64, isAllAPI: Bool = false, admitBody: AdmitBody? = nil, respond: @escaping Respond
+        connectionsMax: Int = 64, budget: MemoryBudget = MemoryBudget(), isAllAPI: Bool = false, admitBody: AdmitBody? = nil, respond: @escaping Respond
     ) {
         // Created here so that its descriptors exist before the broker reports ready. Only the new thread uses it.
-        nonisolated(unsafe) let loop = HTTPLoop(listener.descriptor, mailbox, tls, timeouts, connectionsMax, isAllAPI, admitBody, respond)
+        nonisolated(unsafe) let loop = HTTPLoop(listener.descriptor, mailbox, tls, timeouts, connectionsMax, budget, isAllAPI, admitBody, respond)
         HostThread("http") { [hasEnded] in
             loop.run()
             hasEnded.withLock { $0 = true }

@@ -37,7 +37,8 @@ package struct BrokerStart: Sendable {
     ) throws(StartError) {
         var chance = SeededGenerator(seed: seed)
         let clusterID = try DirectoryCheck.run(config: config, disks: disks, journals: journals) ?? UUID128(using: &random).description
-        let opened = try Self.openDirectories(disks, journals.isEmpty ? disks : journals, config, clusterID, &random)
+        let producerMemory = MemoryAccount(limit: config.memoryBudget[.producers])
+        let opened = try Self.openDirectories(disks, journals.isEmpty ? disks : journals, config, clusterID, producerMemory, &random)
         guard let first = opened.first, let directory = first.directory else {
             throw StartError(
                 "Cannot use the first log directory, \(disks.first?.name ?? "none"), which holds the metadata log: "
@@ -51,7 +52,7 @@ package struct BrokerStart: Sendable {
         self.directory = directory
         self.seed = chance.next()
         broker = Broker(
-            config: config, clusterID: clusterID, disks: opened.map(\.disk), topology: Topology(image: ClusterImage()))
+            config: config, clusterID: clusterID, disks: opened.map(\.disk), topology: Topology(image: ClusterImage()), producerMemory: producerMemory)
         features = Features(types, broker: broker)
     }
 
@@ -83,7 +84,8 @@ package struct BrokerStart: Sendable {
     // MARK: - Directories
 
     private static func openDirectories(
-        _ disks: [any Disk], _ journals: [any Disk], _ config: BrokerConfig, _ clusterID: String, _ random: inout some RandomNumberGenerator
+        _ disks: [any Disk], _ journals: [any Disk], _ config: BrokerConfig, _ clusterID: String, _ producerMemory: MemoryAccount,
+        _ random: inout some RandomNumberGenerator
     ) throws(StartError) -> [OpenedDirectory] {
         var opened: [OpenedDirectory] = []
         let tailBudget = TailBudget(bytesMax: config.tailBytesMax)
@@ -92,7 +94,7 @@ package struct BrokerStart: Sendable {
             let identity = DirectoryIdentity(
                 clusterID: clusterID, nodeID: config.nodeID, directoryID: UUID128(using: &random))
             do throws(LogDirectoryError) {
-                let directory = try LogDirectory.open(disk, identity: identity)
+                let directory = try LogDirectory.open(disk, identity: identity, producerMemory: producerMemory)
                 let journal = try directory.beginJournal(
                     on: place, id: UUID128(using: &random), settings: isMetadataOnly || config.isControllerOnly ? nil : journalSettings(config, on: place),
                     repairs: !config.quorum.isAlone)

@@ -3,6 +3,7 @@ import Configuration
 import CoreProperties
 import Host
 import Metadata
+import Vocabulary
 
 /// The connection limits of a node and of its Kafka and controller listeners.
 struct ListenerLimits: Sendable {
@@ -11,8 +12,14 @@ struct ListenerLimits: Sendable {
     private var listeners: [String: ConnectionLimits] = [:]
     /// Exempt from the broker's total and rate, so that clients cannot crowd out replication and the quorum.
     private var protected: Set<String>
+    /// About what an idle connection takes, with its socket.
+    private let bytesEach: Int
+    /// Applies unless `max.connections` is set.
+    private let defaultMax: Int
 
     init(_ settings: BrokerSettings, _ budget: DescriptorBudget) {
+        bytesEach = settings.tls.isEmpty ? 8 << 10 : 32 << 10
+        defaultMax = settings.broker.memoryBudget[.connections] / bytesEach
         broker = ConnectionLimits(
             totalMax: settings.connectionsMax, perAddressMax: settings.connectionsPerAddressMax,
             overrides: settings.connectionsPerAddressOverrides, ceiling: budget.connectionsCeiling)
@@ -34,6 +41,15 @@ struct ListenerLimits: Sendable {
 
     subscript(listener: String) -> ConnectionLimits? { listeners[listener] }
 
+    func report(to monitor: MemoryMonitor) {
+        let remedy: String =
+            "Its log names the limit in 'Refused connections'. Close idle clients, or raise that limit. "
+            + "Unless it is set, max.connections follows from memory.budget.bytes and the file descriptor limit."
+        monitor.add(.connections, ("new connections", remedy)) { [broker, bytesEach] in
+            (broker.count * bytesEach, broker.countMax * bytesEach, broker.refusals)
+        }
+    }
+
     /// - Parameter property: returns the value in force under exactly that name, dynamic or from the file.
     func apply(_ property: (String) -> String?, quotas: ClientQuotas, to rates: ConnectionRates) {
         func value<Value>(_ setting: Setting<Value>, prefix: String = "") -> Value {
@@ -51,7 +67,8 @@ struct ListenerLimits: Sendable {
                 item[item.index(after: colon)...])
         }
         broker.update(
-            totalMax: value(NetworkProperties.maxConnections),
+            totalMax: property(NetworkProperties.maxConnections.name) == nil
+                ? defaultMax : value(NetworkProperties.maxConnections),
             perAddressMax: value(NetworkProperties.maxConnectionsPerIP),
             overrides: overrides)
 

@@ -50,7 +50,8 @@ final class ListenerWatcher: Sendable {
                 let (partitions, now) = (topology.image.partitions.count, SystemClock.instant())
                 if trimmer.isDue(
                     topologyVersion: topology.version, partitions: partitions,
-                    closedLogs: broker.metrics.control.closedLogs, at: now)
+                    closedLogs: broker.metrics.control.closedLogs, usedBytes: broker.memory.stateBytes,
+                    at: now)
                 {
                     nt_release_freed_memory()
                 }

@@ -35,6 +35,7 @@ package final class Node: Sendable {
     private let state: NodeState
     private let addresses: String
     private let budget: DescriptorBudget
+    private let connectionLimits: ConnectionLimits
     private let watcher: ListenerWatcher
     private let objectStore: PooledObjectStore?
 
@@ -91,6 +92,8 @@ package final class Node: Sendable {
         }
         let broker = features.broker
         syncNumbers.report(to: broker.metrics)
+        listenerLimits.report(to: broker.memory)
+        reactor.report(to: broker.memory)
         let state = NodeState(started: started)
         httpListener = open.http
         watcher = ListenerWatcher(broker, limits: listenerLimits, rates: reactor.connectionRates, tls: tls, logger: logger)
@@ -100,13 +103,13 @@ package final class Node: Sendable {
         let forConsole = open.registry == nil ? budget.httpConnections : max(64, budget.httpConnections / 8)
         http = open.ofHTTP.map {
             let routes = routes.ofHTTPPort(limits, connectionsMax: forConsole, console: console)
-            return HTTPServer($0, tls: https, connectionsMax: forConsole, admitBody: routes.admitBody, respond: routes.respond)
+            return HTTPServer($0, tls: https, connectionsMax: forConsole, budget: broker.config.memoryBudget, admitBody: routes.admitBody, respond: routes.respond)
         }
         if let listener = open.registry, let socket = open.ofRegistry, let registry {
             let count = max(64, budget.httpConnections - forConsole)
             let routes = registry(routes.host(at: listener, connectionsMax: count))
             self.registry = (
-                listener, HTTPServer(socket, tls: https, connectionsMax: count, isAllAPI: true, admitBody: routes.admitBody, respond: routes.respond)
+                listener, HTTPServer(socket, tls: https, connectionsMax: count, budget: broker.config.memoryBudget, isAllAPI: true, admitBody: routes.admitBody, respond: routes.respond)
             )
         } else {
             self.registry = nil
@@ -122,6 +125,7 @@ package final class Node: Sendable {
         self.state = state
         addresses = open.all.map(\.description).joined(separator: ",")
         self.budget = budget
+        connectionLimits = limits
     }
 
     /// Blocks until clients are answered: until the quorum has let the broker in, and its partitions are there.
@@ -148,8 +152,9 @@ package final class Node: Sendable {
                 "listeners": "\(addresses)",
                 "log.dirs": "\(settings.logDirs.joined(separator: ","))",
                 "data.loops": "\(settings.reactor.dataLoops)",
-                "connections.max": "\(budget.connections)", "open.files.max": "\(budget.filesPerDisk)",
+                "connections.max": "\(connectionLimits.countMax)", "open.files.max": "\(budget.filesPerDisk)",
                 "cpus": "\(HostResources.current.cpus)", "memory.bytes": "\(HostResources.current.memoryBytes)",
+                "memory.budget.bytes": "\(broker.config.memoryBudget.bytes)",
                 "start.ms": "\(milliseconds)",
             ])
         return true

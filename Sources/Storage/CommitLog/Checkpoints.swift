@@ -58,6 +58,7 @@ package final class Checkpoints: Sendable {
 
     package let savedTails = SavedTails()
     package let space: ReservedSpace
+    let producerMemory: MemoryAccount?
     let wasJournalCorrupt: Bool
     /// `log-start-offset-checkpoint` was intact, so a log that it omits started at 0 when it was written.
     let hasStartOffsets: Bool
@@ -77,7 +78,8 @@ package final class Checkpoints: Sendable {
     private static let zeros = [UInt8](repeating: 0, count: 16 << 10)
     private static let fillsAbove: Int64 = 1 << 20
 
-    private init(disk: any Disk, checksums: [UInt32], table: sending Table, wasJournalCorrupt: Bool, hasStartOffsets: Bool) {
+    private init(disk: any Disk, checksums: [UInt32], table: sending Table, wasJournalCorrupt: Bool, hasStartOffsets: Bool, producerMemory: MemoryAccount?) {
+        self.producerMemory = producerMemory
         self.wasJournalCorrupt = wasJournalCorrupt
         self.hasStartOffsets = hasStartOffsets
         self.disk = disk
@@ -89,7 +91,7 @@ package final class Checkpoints: Sendable {
     // MARK: - The life before
 
     /// - Parameter warnings: gets a sentence for each file that is damaged.
-    static func load(_ disk: any Disk, _ warnings: inout [String]) throws(DiskError) -> Checkpoints {
+    static func load(_ disk: any Disk, _ warnings: inout [String], producerMemory: MemoryAccount? = nil) throws(DiskError) -> Checkpoints {
         var checksums: [UInt32] = []
         var tables: [[TopicPartition: Offset]] = []
         var intact: Set<CheckpointKind> = []
@@ -123,7 +125,7 @@ package final class Checkpoints: Sendable {
         known.hasOnlyPast = !known.rows.isEmpty || journal.isDamaged
         return Checkpoints(
             disk: disk, checksums: checksums, table: known, wasJournalCorrupt: journal.isDamaged,
-            hasStartOffsets: intact.contains(.logStartOffset))
+            hasStartOffsets: intact.contains(.logStartOffset), producerMemory: producerMemory)
     }
 
     private static func checksum(_ bytes: [UInt8]) -> UInt32 { max(1, bytes.withUnsafeBytes { crc32c($0) }) }

@@ -32,6 +32,8 @@ struct CompactionFilter {
 
     // MARK: - The latest offset of each key
 
+    var keyBytes: Int { latest.byteCount }
+
     /// The first batch always fits, or compaction could not advance.
     func hasRoom(for header: BatchHeader) -> Bool {
         Int(header.recordCount) <= latest.room || latest.count == 0

@@ -18,6 +18,8 @@ final class LastOffsets {
         slotsMax = slots
     }
 
+    var byteCount: Int { slots.count * MemoryLayout<Slot>.stride }
+
     /// No more keys than that are sure to find a place.
     var room: Int { slotsMax / 4 * 3 - count }
 

@@ -33,7 +33,7 @@ package final class Log: @unchecked Sendable {
         (self.topicPartition, self.topicID, self.config) = (topicPartition, topicID, config)
         self.checkpoints = checkpoints
         reader = LogReader(disk: disk)
-        sequencer = Sequencer(startOffset: startOffset)
+        sequencer = Sequencer(startOffset: startOffset, producerMemory: checkpoints?.producerMemory)
         store = SegmentStore(
             disk: disk, directory: directory ?? topicPartition.description, startOffset: startOffset,
             hasManifest: checkpoints != nil, space: checkpoints?.space)
@@ -50,6 +50,7 @@ package final class Log: @unchecked Sendable {
     package var segmentCount: Int { store.segments.count }
     package var tail: SegmentTail? { active.tail }
     package var producers: [ProducerSummary] { sequencer.producers.summaries }
+    package var producerCount: Int { sequencer.producers.states.count }
     package var hasTransactions: Bool { sequencer.hasTransactions }
 
     var disk: any Disk { store.disk }

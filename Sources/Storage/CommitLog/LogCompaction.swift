@@ -51,6 +51,9 @@ package struct LogCompaction {
     /// Read and written so far.
     package private(set) var byteCount: Int64 = 0
 
+    /// The memory of the keys.
+    package var keyBytes: Int { filter?.keyBytes ?? 0 }
+
     private static let chunk = 1 << 20
 
     /// - Parameter bytesMax: of memory for the keys, `log.cleaner.dedupe.buffer.size`.

@@ -118,7 +118,7 @@ package final class LogDirectory: Sendable {
     /// Opens the directory, making `meta.properties` when it is missing; `identity.directoryID` is used only then.
     @_optimize(none)
     package static func open(
-        _ disk: any Disk, identity: DirectoryIdentity
+        _ disk: any Disk, identity: DirectoryIdentity, producerMemory: MemoryAccount? = nil
     ) throws(LogDirectoryError) -> LogDirectory {
         let (found, isIntact) = try readIdentity(disk)
         if let found { try check(found, against: identity, in: disk.name) }
@@ -134,7 +134,7 @@ package final class LogDirectory: Sendable {
                 try disk.replaceWhole(DirectoryIdentity.fileName, found.encode(), directory: "")
                 warnings.append("\(DirectoryIdentity.fileName) was missing or corrupt; restored it from \(StorageEpochFile.fileName)")
             }
-            let checkpoints = try Checkpoints.load(disk, &warnings)
+            let checkpoints = try Checkpoints.load(disk, &warnings, producerMemory: producerMemory)
             let epochFile = try StorageEpochFile.read(from: disk).flatMap { $0.identity == found ? $0 : nil }
             let entries = try disk.list("")
             for entry in entries where entry.isDirectory { checkpoints.savedTails.load(entry.name, from: disk) }

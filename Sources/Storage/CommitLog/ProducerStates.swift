@@ -32,8 +32,6 @@ struct ProducerStates: Equatable, Sendable {
     /// Set whenever `countMax` makes idle producers expire early. The broker clears it when it has warned.
     var hasReachedCountMax = false
 
-    var hasTooMany: Bool { states.count > Self.countMax }
-
     var isEmpty: Bool { states.isEmpty }
     subscript(producerID: Int64) -> ProducerState? {
         get { states[producerID] }
@@ -48,9 +46,9 @@ struct ProducerStates: Equatable, Sendable {
     /// - Parameter expiredAt: another replica may have forgotten a producer whose last timestamp is not later.
     func check(
         _ header: BatchHeader, _ transaction: AppendItem.Transaction, isBehindRefused: Bool = false, expiredAt: Int64 = .min,
-        partition: TopicPartition
+        partition: TopicPartition, limit: @autoclosure () -> ProducerLimit = ProducerLimit(nil)
     ) -> Verdict {
-        var verdict = check(header, transaction, partition)
+        var verdict = check(header, transaction, partition, limit)
         if case .refused(.outOfOrderSequenceNumber, _) = verdict, mayLackBatches(before: header, expiredAt: expiredAt) { verdict = .accepted }
         if !isBehindRefused { return verdict }
         switch verdict {
@@ -88,7 +86,7 @@ struct ProducerStates: Equatable, Sendable {
         return header.baseSequence == (state.epoch == header.producerEpoch ? (state.lastSequence &+ 1) & .max : 0)
     }
 
-    private func check(_ header: BatchHeader, _ transaction: AppendItem.Transaction, _ partition: TopicPartition) -> Verdict {
+    private func check(_ header: BatchHeader, _ transaction: AppendItem.Transaction, _ partition: TopicPartition, _ limit: () -> ProducerLimit) -> Verdict {
         let state = states[header.producerID]
         if let state, header.producerEpoch < state.epoch {
             return .refused(
@@ -98,9 +96,7 @@ struct ProducerStates: Equatable, Sendable {
         }
         if case .marker(let marker, let hasOwnEpoch) = transaction { return check(header, marker, hasOwnEpoch, state, partition) }
         if let verdict = checkTransaction(header, transaction, state, partition) { return verdict }
-        if states.count >= Self.countLimit, state == nil {
-            return .refused(.notEnoughReplicas, "\(partition) has reached the limit of \(states.count) recently active producers. Retry later, and reuse producers")
-        }
+        if state == nil, let refusal = limit().refusal(count: states.count, in: partition) { return .refused(.notEnoughReplicas, refusal) }
         guard let state, header.baseSequence >= 0, state.epoch >= 0 else { return .accepted }
         if header.producerEpoch > state.epoch {
             return header.baseSequence == 0

@@ -31,8 +31,11 @@ struct Sequencer {
     /// Since the last `takeTransactionUpdate`. Nil if the state was replaced.
     private var transactionChanges: [TransactionChange]?
     private var undo: [(producerID: Int64, state: ProducerState?)] = []
+    private var limit: ProducerLimit
 
-    init(startOffset: Offset) { (self.startOffset, endOffset) = (startOffset, startOffset) }
+    init(startOffset: Offset, producerMemory: MemoryAccount? = nil) {
+        (self.startOffset, endOffset, limit) = (startOffset, startOffset, ProducerLimit(producerMemory))
+    }
 
     // MARK: - Appending
 
@@ -43,7 +46,12 @@ struct Sequencer {
     }
 
     /// Frees the space that a large append has needed, or a broker that copies many logs would hold it for each.
-    mutating func endAppend() { undo.removeAll(keepingCapacity: undo.capacity <= 64) }
+    mutating func endAppend() {
+        undo.removeAll(keepingCapacity: undo.capacity <= 64)
+        chargeMemory()
+    }
+
+    private mutating func chargeMemory() { limit.charge(capacity: producers.states.capacity) }
 
     mutating func rollBack(to savepoint: Savepoint) {
         while let (producerID, state) = undo.popLast() { producers[producerID] = state }
@@ -70,7 +78,8 @@ struct Sequencer {
         guard item.header.producerID >= 0 else { return nil }
         let verdict = producers.check(
             item.header, item.transaction, isBehindRefused: item.isBehindRefused,
-            expiredAt: now.milliseconds.subtracting(config.producerIDExpirationMs), partition: partition)
+            expiredAt: now.milliseconds.subtracting(config.producerIDExpirationMs), partition: partition,
+            limit: limit)
         return switch verdict {
         case .accepted: nil
         case .duplicate(let batch):
@@ -161,6 +170,7 @@ struct Sequencer {
     mutating func restore(_ states: ProducerStates, lastAborted: Int64 = -1) {
         (producers, self.lastAborted) = (states, lastAborted)
         (transactions, transactionChanges) = (UnstableTransactions(open: states.openTransactions), nil)
+        chargeMemory()
     }
 
     /// The changes that readers have not seen yet.
@@ -171,11 +181,14 @@ struct Sequencer {
     }
 
     func producerExpirationMs(_ config: LogConfig) -> Int64 {
-        min(config.producerIDExpirationMs, producers.hasTooMany ? ProducerStates.repetitionsEndMs : .max)
+        min(
+            config.producerIDExpirationMs,
+            limit.expiresEarly(count: producers.states.count) ? ProducerStates.repetitionsEndMs : .max)
     }
 
     mutating func expireProducers(_ config: LogConfig, now: Timestamp) {
         _ = producers.expire(now: now, limit: producerExpirationMs(config))
+        chargeMemory()
     }
 
     mutating func takeProducerLimitReached() -> Bool {
@@ -187,6 +200,7 @@ struct Sequencer {
     mutating func reopened(_ summary: LogSummary) {
         setEpochs(summary.epochs, changedFrom: startOffset)
         producers.reopened(with: summary.producers, endOffset: endOffset)
+        chargeMemory()
     }
 
     mutating func releaseBuffers() { undo = [] }

@@ -2,6 +2,7 @@ import BrokerRuntime
 import Host
 import Server
 import Testing
+import Vocabulary
 
 @Suite struct HostResourcesTests {
     private static let gib = 1 << 30
@@ -73,17 +74,18 @@ import Testing
         #expect(large.cpus == 4 && large.memoryBytes == 1000)
         let small = HostResources(affinityCPUs: 2, physicalBytes: 500, groups: groups)
         #expect(small.cpus == 2 && small.memoryBytes == 500)
+        #expect(small.memoryBudgetBytes == 250 && large.memoryBudgetBytes == large.memoryBytes)
     }
 
     @Test func littleMemoryLowersOnlyTheLimitsThatAreNotSet() throws {
         var settings = try BrokerSettings(
             Properties(parsing: "node.id=1\nlog.cleaner.dedupe.buffer.size=200000000", source: "test"))
         let configured = settings.broker.properties
-        MemoryDefaults.apply(to: &settings, memoryBytes: 2 * Self.gib)
+        MemoryDefaults.apply(MemoryBudget(bytes: 8 * Self.gib), to: &settings)
         #expect(settings.broker.properties == configured)
-        MemoryDefaults.apply(to: &settings, memoryBytes: 256 << 20)
+        MemoryDefaults.apply(MemoryBudget(bytes: 256 << 20), to: &settings)
         #expect(settings.reactor.requestMemoryBytes == 32 << 20)
-        #expect(settings.broker.properties["offsets.memory.max.bytes"] == String(64 << 20))
+        #expect(settings.broker.properties["offsets.memory.max.bytes"] == String(32 << 20))
         #expect(settings.broker.properties["log.cleaner.dedupe.buffer.size"] == "200000000")
     }
 }

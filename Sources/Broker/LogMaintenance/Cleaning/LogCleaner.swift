@@ -19,6 +19,7 @@ package final class LogCleaner: MetadataObserver {
     private let scrubber: LogScrubber
     /// By log directory.
     private var schedules: [CleanerSchedule]
+    private let memory: MemoryAccount = MemoryAccount()
     private var runningCount: Int = 0
 
     package init(
@@ -31,6 +32,11 @@ package final class LogCleaner: MetadataObserver {
         self.mover = mover
         self.scrubber = scrubber
         schedules = loop.directories.map { _ in CleanerSchedule() }
+        loop.broker.memory.add(.compaction) {
+            [memory, config = loop.broker.config, topology = loop.broker.topology] in
+            let limit = config.effective(in: topology.current().image)[LogProperties.cleanerDedupeBufferSize]
+            return (memory.bytes, Int(clamping: limit), 0)
+        }
     }
 
     package var blockedCount: Int { schedules.reduce(0) { $0 + $1.blockedCount } }
@@ -56,7 +62,7 @@ package final class LogCleaner: MetadataObserver {
             paused.settings = settings
             cleaning = paused
         case .compact(let candidate):
-            cleaning = LogCleaning(compacting: candidate, settings, now: loop.turn.now)
+            cleaning = LogCleaning(compacting: candidate, settings, memory, now: loop.turn.now)
         case .survey:
             let candidates = candidates(in: index)
             if candidates.isEmpty { return schedules[index].skipSurvey() }

@@ -26,6 +26,7 @@ final class LogCleaning: Work, @unchecked Sendable {
     private var looked = 0
     private var reasons: [(candidate: Candidate, reason: CompactionPlan.Reason)] = []
     private var compaction: LogCompaction?
+    private var memory: MemoryShare?
     private var bytesPaidFor: Int64 = 0
 
     private(set) var failure: (partition: Partition, error: LogError)?
@@ -43,7 +44,8 @@ final class LogCleaning: Work, @unchecked Sendable {
         (isSurvey, self.candidates, self.settings, self.now) = (true, candidates, settings, now)
     }
 
-    init(compacting candidate: Candidate, _ settings: Settings, now: Moment) {
+    init(compacting candidate: Candidate, _ settings: Settings, _ account: MemoryAccount, now: Moment) {
+        memory = MemoryShare(of: account)
         (isSurvey, candidates, self.settings, self.now) = (false, [candidate], settings, now)
     }
 
@@ -66,6 +68,7 @@ final class LogCleaning: Work, @unchecked Sendable {
             guard let plan = plan(for: candidate), let reader = partition.reader else { return false }
             compaction = LogCompaction(plan, reader, bytesMax: settings.bytesMax, now: now.timestamp)
         }
+        memory?.set(compaction!.keyBytes)
         do throws(LogError) {
             if try partition.storage.step(&compaction!) { return !mustPause() }
             outcome = (partition, compaction!.bytesBefore, compaction!.bytesAfter)

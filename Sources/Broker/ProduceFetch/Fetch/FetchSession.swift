@@ -40,9 +40,10 @@ struct FetchSessionCache {
     /// A session unused for so long gives way to a new one (`min.incremental.fetch.session.eviction.ms`).
     private static let evictableAfterNanoseconds: Int64 = 120_000_000_000
     /// Kafka bounds the sessions alone; a few that name every partition there could be would take all memory.
-    private static let partitionsMax = 1_000_000
+    private let partitionsMax: Int
+    static let partitionsMax: Int = 1_000_000
 
-    init(slots: FetchSessionSlots) { self.slots = slots }
+    init(slots: FetchSessionSlots, partitionsMax: Int = Self.partitionsMax) { (self.slots, self.partitionsMax) = (slots, partitionsMax) }
 
     var count: Int { sessions.count }
 
@@ -59,7 +60,8 @@ struct FetchSessionCache {
     mutating func hasRoom(for session: FetchSession) -> Bool {
         partitionCount += session.set.count - session.countedPartitions
         session.countedPartitions = session.set.count
-        if partitionCount <= Self.partitionsMax { return true }
+        // Replication needs its sessions, whatever the memory budget.
+        if partitionCount <= (session.set.follower == nil ? partitionsMax : Self.partitionsMax) { return true }
         _ = remove(session.id)
         return false
     }

@@ -19,7 +19,8 @@ final class FetchSessions {
         self.loop = loop
         self.watches = watches
         let slots: FetchSessionSlots = loop.registry.part()
-        (cache, directory) = (FetchSessionCache(slots: slots), slots.directory)
+        let partitionsMax: Int = loop.broker.config.scaledPerLoop(FetchSessionCache.partitionsMax)
+        (cache, directory) = (FetchSessionCache(slots: slots, partitionsMax: partitionsMax), slots.directory)
     }
 
     /// Nil unless another loop has the session. The caller must pass the result to `move`.

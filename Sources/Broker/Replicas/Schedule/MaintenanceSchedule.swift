@@ -15,6 +15,7 @@ package final class MaintenanceSchedule {
         let directory: Int
         var sizeBytes: Int64 = 0
         var segments = 0
+        var producerCount: Int = 0
         var isOffline: Bool
         var isClosed = false
         var lastRetention: Timestamp
@@ -138,6 +139,12 @@ package final class MaintenanceSchedule {
         entries.values.compactMap { (directory == nil || $0.directory == directory) && isIncluded($0.partition) ? $0.partition : nil }.sorted { $0.id < $1.id }
     }
 
+    /// The logs with the most producers come first.
+    package func partitions(whereProducerCount isIncluded: (Int) -> Bool) -> [Partition] {
+        entries.values.filter { isIncluded($0.producerCount) }
+            .sorted { (-$0.producerCount, $0.partition.id) < (-$1.producerCount, $1.partition.id) }.map(\.partition)
+    }
+
     private func tally(_ entry: Entry, _ sign: Int) {
         logBytes += Int64(sign) * entry.sizeBytes
         segments += sign * entry.segments
@@ -254,6 +261,7 @@ package final class MaintenanceSchedule {
         entry.isClosed = sight?.isClosed ?? false
         entry.sizeBytes = sight?.sizeBytes ?? 0
         entry.segments = sight?.segments ?? 0
+        entry.producerCount = sight?.producerCount ?? 0
         guard let sight else { return }
         if sight.isUnsynced, flushing.contains(entry.partition.topicID) { waiting[entry.directory].flushes.add(id) }
         if sight.needsCheckpoint, entry.checkpointDue == nil {

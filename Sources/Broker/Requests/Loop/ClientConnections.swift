@@ -12,10 +12,11 @@ package final class ClientConnections {
     private let loop: LoopEnvironment
     private var connections: [UInt64: BrokerConnection] = [:]
     private var rejections: RejectionLimiter = RejectionLimiter()
-    private var unread: UnreadAnswers = UnreadAnswers()
+    private var unread: UnreadAnswers
 
     package init(loop: LoopEnvironment) {
         self.loop = loop
+        unread = UnreadAnswers(loop.broker.config)
         authenticator = ClientAuthenticator(loop: loop)
         quotas = QuotaEnforcer(loop: loop)
     }

@@ -5,17 +5,21 @@ import Vocabulary
 struct UnreadAnswers {
     private var bytesSinceLook = 0
     /// Of all connections of the loop, about. Records in files are not among them.
-    private static let bytesMax = 256 << 20
+    private let bytesMax: Int
+
+    init(_ config: BrokerConfig) { bytesMax = config.scaledPerLoop(256 << 20) }
 
     /// - Returns: those that are to be closed.
     mutating func note(_ byteCount: Int, among connections: some Collection<BrokerConnection>) -> [BrokerConnection] {
         bytesSinceLook += byteCount
-        guard bytesSinceLook >= Self.bytesMax / 8 else { return [] }
+        guard bytesSinceLook >= bytesMax / 8 else { return [] }
         bytesSinceLook = 0
         var unread = connections.filter { $0.output.byteCount > 0 }.sorted { ($0.output.byteCount, $0.id) < ($1.output.byteCount, $1.id) }
         var total = unread.reduce(0) { $0 + $1.output.byteCount }
         var closed: [BrokerConnection] = []
-        while total > Self.bytesMax, let most = unread.popLast() {
+        // With a small budget, a single response can exceed the limit.
+        if let largest = unread.last?.output.byteCount, largest > bytesMax / 4 { total -= min(largest, EncodedResponse.bytesMax) }
+        while total > bytesMax, let most = unread.popLast() {
             total -= most.output.byteCount
             closed.append(most)
         }

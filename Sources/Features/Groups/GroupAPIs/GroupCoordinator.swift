@@ -95,7 +95,8 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
 
     package func makeMachine() -> GroupShard {
         GroupShard(
-            settings, feature.offsetMemory, image: loop.topology.image, now: loop.turn.now,
+            settings, feature.offsetMemory, members: feature.memberMemory, image: loop.topology.image,
+            now: loop.turn.now,
             seed: loop.random.next())
     }
 
@@ -131,7 +132,9 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
             patternLookUps.append((PatternWork(lookUp), shard))
             if patternLookUps.count == 1 { runPatternLookUp() }
         }
-        if machine.takeOffsetsRefused(), let count = offsetMemoryWarning.occurred(at: loop.now) {
+        let hasRefusedOffsets: Bool = machine.takeOffsetsRefused()
+        if hasRefusedOffsets { feature.offsetMemory.noteRefusal() }
+        if hasRefusedOffsets, let count = offsetMemoryWarning.occurred(at: loop.now) {
             loop.turn.log(
                 .warning, "Memory limit for committed offsets reached; rejecting commits from new groups.",
                 [

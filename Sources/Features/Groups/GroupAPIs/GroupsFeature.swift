@@ -2,7 +2,6 @@ package import BrokerCore
 package import BrokerRuntime
 package import Configuration
 import CoordinatorRuntime
-import Coordinators
 import Groups
 package import Metadata
 import Requests
@@ -34,11 +33,25 @@ package struct GroupsFeature: Feature {
     }
 
     /// Limited per broker, and shared by the shards of all loops.
-    let offsetMemory: CoordinatorMemory = CoordinatorMemory()
+    let offsetMemory: MemoryAccount
+    let memberMemory: MemoryAccount
     let groupCounts: PerLoop<Int> = PerLoop()
     let lags: PerLoop<[GroupLag]> = PerLoop()
 
-    package init(broker: Broker) {}
+    package init(broker: Broker) {
+        offsetMemory = MemoryAccount(limit: broker.config[GroupProperties.offsetsMemoryMaxBytes])
+        memberMemory = MemoryAccount(limit: broker.config.memoryBudget[.groupMembers])
+        let deletion: String = "Delete unused groups with 'needletail group delete'"
+        broker.memory.add(
+            .offsets, offsetMemory,
+            (
+                "commits of new offsets",
+                "\(deletion), lower offsets.retention.minutes, or raise offsets.memory.max.bytes."
+            ))
+        broker.memory.add(
+            .groupMembers, memberMemory,
+            ("new groups or members", "\(deletion), stop unused consumers, or raise memory.budget.bytes."))
+    }
 
     package func start(on services: DataServices) {
         let registry = services.loop.registry

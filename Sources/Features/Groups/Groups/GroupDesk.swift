@@ -59,6 +59,7 @@ final class GroupDesk {
     var consumerCount = 0
     private var chance: SeededGenerator
     private var hasRefusedMembers = false
+    private let memory: MemoryShare
 
     static let metadataBytesMax = 32 << 20
     static let topologyBytesMax: Int = 16 << 20
@@ -68,7 +69,11 @@ final class GroupDesk {
     /// What a group takes without its name and members, or an id that nobody uses yet.
     static let groupBytes = 200
 
-    init(_ settings: GroupSettings, now: Moment, seed: UInt64) {
+    /// What `metadataBytes` leaves out: the tables of a group, and those of a member.
+    private static let overhead: (group: Int, member: Int) = (1500, 2000)
+
+    init(_ settings: GroupSettings, memory: MemoryAccount = MemoryAccount(), now: Moment, seed: UInt64) {
+        self.memory = MemoryShare(of: memory)
         self.settings = settings
         self.now = now
         chance = SeededGenerator(seed: seed)
@@ -82,10 +87,17 @@ final class GroupDesk {
     func set(_ timer: GroupTimer, inMs: Int32) { deadlines.set(timer, at: now.instant.adding(milliseconds: Int64(inMs))) }
 
     /// Memory is freed as other members leave, so this refusal is retriable. GROUP_MAX_SIZE_REACHED would stop the consumer.
-    func refusal(toAdd byteCount: Int, topologyBytes added: Int = 0) -> ErrorCode? {
-        if byteCount <= 0 || metadataBytes + byteCount <= Self.metadataBytesMax, added <= 0 || topologyBytes + added <= Self.topologyBytesMax { return nil }
+    func refusal(toAdd byteCount: Int, topologyBytes added: Int = 0, isNewGroup: Bool = false) -> ErrorCode? {
+        if max(byteCount, added) <= 0 || memory.total.hasRoom(isNew: isNewGroup),
+            byteCount <= 0 || metadataBytes + byteCount <= Self.metadataBytesMax, added <= 0 || topologyBytes + added <= Self.topologyBytesMax { return nil }
         hasRefusedMembers = true
+        memory.total.noteRefusal()
         return .coordinatorNotAvailable
+    }
+
+    /// Each member has a timer. `OffsetStore` counts the groups that have offsets.
+    func chargeMemory(groupsWithoutOffsets count: Int) {
+        memory.set(metadataBytes + topologyBytes + count * Self.overhead.group + max(0, deadlines.count - 1) * Self.overhead.member)
     }
 
     func takeMembersRefused() -> Bool {

@@ -1,4 +1,5 @@
 package import Configuration
+import Vocabulary
 
 /// The properties of committed offsets, and of classic, consumer (KIP-848), share and streams (KIP-1071) groups.
 package enum GroupProperties {
@@ -51,7 +52,7 @@ package enum GroupProperties {
     package static let offsetMetadataMaxBytes: Setting<Int> = .init(
         "offset.metadata.max.bytes", 4096, "Maximum size of the metadata string in an offset commit.")
     package static let offsetsMemoryMaxBytes: Setting<Int> = .init(
-        "offsets.memory.max.bytes", 512 << 20, in: .atLeast(1 << 20), as: .long, memoryDivisor: 4,
+        "offsets.memory.max.bytes", 512 << 20, in: .atLeast(1 << 20), as: .long, memory: .offsets,
         """
         Memory for committed offsets on this broker, about 200 bytes each. New groups get \
         COORDINATOR_NOT_AVAILABLE from 75%, and new offsets from 100%. Existing offsets can still be \

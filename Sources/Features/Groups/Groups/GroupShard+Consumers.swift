@@ -60,7 +60,7 @@ extension GroupShard {
             guard bytes <= GroupDesk.memberBytesMax else {
                 throw GroupRefusal(.groupMaxSizeReached, "The member's metadata exceeds \(GroupDesk.memberBytesMax) bytes. Subscribe to fewer topics or use a pattern.")
             }
-            if let refusal = desk.refusal(toAdd: bytes - counted) {
+            if let refusal = desk.refusal(toAdd: bytes - counted, isNewGroup: table[request.groupId] == nil) {
                 throw GroupRefusal(refusal, "The coordinator has reached its memory limit for group members. Retry after other members have left.")
             }
         }

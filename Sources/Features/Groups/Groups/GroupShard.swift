@@ -23,9 +23,9 @@ package final class GroupShard: CoordinatorMachine {
     /// What the topics are called, and which there are.
     package var image: ClusterImage { didSet { desk.image = image } }
 
-    package init(_ settings: GroupSettings, _ memory: CoordinatorMemory, image: ClusterImage, now: Moment, seed: UInt64) {
+    package init(_ settings: GroupSettings, _ memory: MemoryAccount, members: MemoryAccount = MemoryAccount(), image: ClusterImage, now: Moment, seed: UInt64) {
         offsets = OffsetStore(memory)
-        desk = GroupDesk(settings, now: now, seed: seed)
+        desk = GroupDesk(settings, memory: members, now: now, seed: seed)
         table = GroupTable(desk)
         shares = ShareGroups(desk, table)
         streams = StreamsGroups(desk, table)
@@ -40,6 +40,7 @@ package final class GroupShard: CoordinatorMachine {
     package func configure(_ settings: GroupSettings) { desk.settings = settings }
 
     package func takeRecords() -> [CoordinatorRecord] {
+        desk.chargeMemory(groupsWithoutOffsets: max(0, table.count - offsets.committed.count))
         defer { desk.records.removeAll(keepingCapacity: true) }
         return desk.records
     }
@@ -174,7 +175,7 @@ package final class GroupShard: CoordinatorMachine {
             return desk.answer(caller, JoinGroupResponse(refusing: .unknownMemberId, request.memberId, caller.version))
         }
         // It stays for a while, even if nobody gets into it.
-        if let refusal = desk.refusal(toAdd: request.groupId.utf8.count + GroupDesk.groupBytes) {
+        if let refusal = desk.refusal(toAdd: request.groupId.utf8.count + GroupDesk.groupBytes, isNewGroup: table[request.groupId] == nil) {
             return desk.answer(caller, JoinGroupResponse(refusing: refusal, request.memberId, caller.version))
         }
         table.remove(request.groupId)

@@ -11,10 +11,10 @@ struct OffsetStore {
     private let memory: MemoryShare
 
     /// About what a group takes without offsets, and an offset without its metadata.
-    private static let groupBytes = 900
+    private static let groupBytes = 1500
     private static let offsetBytes = 200
 
-    init(_ memory: CoordinatorMemory) { self.memory = MemoryShare(of: memory) }
+    init(_ memory: MemoryAccount) { self.memory = MemoryShare(of: memory) }
 
     subscript(group: String) -> GroupOffsets { committed[group] ?? [:] }
 

@@ -106,7 +106,9 @@ package final class ShareGroups {
         guard member.byteCount <= GroupDesk.memberBytesMax / 2, partitions <= Self.partitionsMax else {
             throw GroupRefusal(.invalidRequest, "The subscription is too large. Subscribe to fewer topics.")
         }
-        if let error = desk.refusal(toAdd: member.byteCount - (known?.byteCount ?? 0)) {
+        if let error = desk.refusal(
+            toAdd: member.byteCount - (known?.byteCount ?? 0), isNewGroup: table[id] == nil)
+        {
             throw GroupRefusal(error, "The coordinator has reached its memory limit for group members.")
         }
     }
@@ -128,7 +130,7 @@ package final class ShareGroups {
     package func errorForChange(of id: String, creates: Bool) -> (code: ErrorCode, message: String?)? {
         do throws(GroupRefusal) {
             if creates, table[id] == nil {
-                if let error = desk.refusal(toAdd: id.utf8.count + GroupDesk.groupBytes) {
+                if let error = desk.refusal(toAdd: id.utf8.count + GroupDesk.groupBytes, isNewGroup: true) {
                     return (error, nil)
                 }
                 makeGroup(id).save()

@@ -34,8 +34,20 @@ package struct QueuesFeature: Feature {
 
     package let metrics: ShareMetrics = ShareMetrics()
     private let sessions: ShareSessionDirectory = ShareSessionDirectory()
+    private let queueMemory: MemoryAccount
 
-    package init(broker: Broker) {}
+    package init(broker: Broker) {
+        queueMemory = MemoryAccount(limit: broker.config.memoryBudget[.queues])
+        broker.memory.add(
+            .queues, queueMemory,
+            ("to serve more queues", "Stop unused workers, or raise memory.budget.bytes."))
+        let limit: Int = broker.config[QueueProperties.coordinatorMemoryMaxBytes]
+        let remedy: String =
+            "Share groups never expire. Delete unused ones with 'needletail group delete', or raise share.coordinator.memory.max.bytes."
+        broker.memory.add(.shareState, ("new queues", remedy)) { [state = metrics.memory] in
+            (state.bytes, limit, state.refusals)
+        }
+    }
 
     package func start(on services: DataServices) {
         let (loop, writer, peers) = (services.loop, services.writer, services.peers)
@@ -45,7 +57,8 @@ package struct QueuesFeature: Feature {
             .start()
         let admin = registry.add(ShareGroupAdmin(loop: loop, groups: services.part(), client: client))
         registry.add(admin as any ShareGroupDeleter)
-        let shared = ShareServices(loop: loop, writer: writer, peers: peers, client: client, metrics: metrics)
+        let shared = ShareServices(
+            loop: loop, writer: writer, peers: peers, client: client, metrics: metrics, memory: queueMemory)
         let partitions = SharePartitions(shared, writer: writer, client: client)
         registry.add(
             ShareRequests(

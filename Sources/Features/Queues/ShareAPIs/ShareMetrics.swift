@@ -1,8 +1,7 @@
 import BrokerRuntime
-package import Coordinators
 import Requests
 import Synchronization
-import Vocabulary
+package import Vocabulary
 
 /// The tasks of one share group in one topic.
 package struct QueueGauges: Equatable, Sendable {
@@ -21,7 +20,7 @@ package struct QueueGauges: Equatable, Sendable {
 /// What all loops of a broker share about share groups.
 package final class ShareMetrics: Sendable {
     /// Of the share coordinator's shards.
-    package let memory: CoordinatorMemory = CoordinatorMemory()
+    package let memory: MemoryAccount = MemoryAccount()
     private let sessions: Atomic<Int> = Atomic(0)
     private let sessionPartitions: Atomic<Int> = Atomic(0)
     let gauges: PerLoop<[QueueGauges]> = PerLoop()

@@ -15,12 +15,15 @@ final class SharePartition {
         let deadLetters: DeadLetterForwarder
     }
 
+    /// Without its cached batches, and the tasks, which the share coordinator counts.
+    private static let byteCount: Int = 3000
     private static let idleMs: Int64 = 60_000
     /// How soon a waiting fetch notices that the group's offsets were reset.
     private static let revalidationMs: Int64 = 2000
 
     let scope: QueueScope
     private let services: ShareServices
+    private let memory: MemoryShare
     private let didRetire: (SharePartition) -> Void
     private var active: Active?
     private var isLoading: Bool = false
@@ -43,7 +46,8 @@ final class SharePartition {
 
     init(_ scope: QueueScope, _ services: ShareServices, didRetire: @escaping (SharePartition) -> Void) {
         (self.scope, self.services, self.didRetire) = (scope, services, didRetire)
-        usedAt = services.loop.now
+        (usedAt, memory) = (services.loop.now, MemoryShare(of: services.memory))
+        memory.set(Self.byteCount)
         load()
     }
 
@@ -96,6 +100,7 @@ final class SharePartition {
     func retire(_ error: ErrorCode?) {
         if isRetired { return }
         isRetired = true
+        memory.set(0)
         didRetire(self)
         loop.timers.cancel(timer.take()?.handle)
         for (call, _) in afterLoad.take() {
@@ -110,7 +115,8 @@ final class SharePartition {
 
     /// Called every second.
     func check() {
-        if isDormant, loop.now <= usedAt.adding(milliseconds: Self.idleMs) { return }
+        let unusedMaxMs: Int64 = memory.total.isLow ? 2 * Self.revalidationMs : Self.idleMs
+        if isDormant, loop.now <= usedAt.adding(milliseconds: unusedMaxMs) { return }
         guard scope.isLed else { return retire(.notLeaderOrFollower) }
         fetches.removeAll { !$0.isFetching }
         afterLoad.removeAll { $0.call?.isComplete == true }
@@ -132,7 +138,7 @@ final class SharePartition {
             active.writer.isIdle && active.queue.count(.acquired) + active.queue.count(.failed) == 0
         isDormant = isSettled && !isFetched && expiry == nil
         if isDormant { active.source.dropCache(all: true) }
-        if isSettled, loop.now > usedAt.adding(milliseconds: Self.idleMs) { retire(nil) }
+        if isSettled, loop.now > usedAt.adding(milliseconds: unusedMaxMs) { retire(nil) }
         // Only a write shows that a group with undeliverable dead letters was deleted.
         if !isSettled, loop.now > active.writer.confirmedAt.adding(milliseconds: Self.idleMs) {
             active.writer.write()

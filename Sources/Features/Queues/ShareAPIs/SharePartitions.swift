@@ -121,6 +121,11 @@ package final class SharePartitions: PartitionObserver {
         guard let partition = loop.topology.topic(id: key.topic)?.partition(key.partition),
             let epoch = partition.epochLed
         else { return .failure(ShareError(.notLeaderOrFollower)) }
+        guard services.memory.hasRoom(isNew: groups[group] == nil) else {
+            services.memory.noteRefusal()
+            // Clients retry this error.
+            return .failure(ShareError(.notLeaderOrFollower))
+        }
         let scope = QueueScope(group: group, partition: partition, epoch: epoch)
         let created = SharePartition(scope, services) { [unowned self] in remove($0) }
         groups[group, default: [:]][key] = created

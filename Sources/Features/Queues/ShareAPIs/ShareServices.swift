@@ -13,8 +13,9 @@ import Vocabulary
 final class ShareServices {
     /// The memory of all cached batches. Beyond the limit, a partition keeps none between requests.
     struct Cache {
+        let bytesMax: Int
         var bytes: Int = 0
-        var isFull: Bool { bytes > 32 << 20 }
+        var isFull: Bool { bytes > bytesMax }
     }
 
     private static let cachedRulesMax: Int = 10_000
@@ -28,15 +29,18 @@ final class ShareServices {
         >
     let metrics: ShareMetrics
     let deadLetters: DeadLetterProducer
-    var cache: Cache = Cache()
+    /// Of the share partitions of all loops.
+    let memory: MemoryAccount
+    var cache: Cache
     private var cachedRules: [ExactText: DeliveryRules] = [:]
     private var rulesVersion: UInt64 = 0
 
     init(
         loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections, client: ShareStateClient,
-        metrics: ShareMetrics
+        metrics: ShareMetrics, memory: MemoryAccount = MemoryAccount()
     ) {
-        (self.loop, self.metrics) = (loop, metrics)
+        (self.loop, self.metrics, self.memory) = (loop, metrics, memory)
+        cache = Cache(bytesMax: loop.broker.config.scaledPerLoop(32 << 20))
         deadLetters = DeadLetterProducer(loop: loop, writer: writer, peers: peers)
         reads = StateBatcher(loop: loop, client: client, purpose: .shareReads) { items in
             ReadShareStateRequest(queues: items)

@@ -1,4 +1,5 @@
 package import Configuration
+import Vocabulary
 
 /// The properties of share partitions and dead letters (KIP-932, KIP-1191). `GroupProperties` covers membership.
 package enum QueueProperties {
@@ -13,6 +14,7 @@ package enum QueueProperties {
         "How long a share state write waits for replication.")
     package static let coordinatorMemoryMaxBytes: Setting<Int> = .init(
         "share.coordinator.memory.max.bytes", 256 << 20, in: .atLeast(1 << 20), as: .long,
+        memory: .shareState,
         "Memory for share state on one broker. At the limit, queues stop at their next scheduled record. Needletail only."
     )
     package static let recordLockDurationMs: Setting<Int> = .init(

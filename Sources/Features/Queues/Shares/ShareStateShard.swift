@@ -27,7 +27,7 @@ package final class ShareStateShard: CoordinatorMachine {
     private var now: Moment
     private var random: SeededGenerator
 
-    package init(_ memory: CoordinatorMemory, image: ClusterImage, now: Moment, seed: UInt64) {
+    package init(_ memory: MemoryAccount, image: ClusterImage, now: Moment, seed: UInt64) {
         self.memory = MemoryShare(of: memory)
         self.image = image
         self.now = now
@@ -256,7 +256,10 @@ package final class ShareStateShard: CoordinatorMachine {
                     (0..<topic.partitionCount).contains($0.partition) && $0.startOffset >= 0
                 })
             else { return .invalidRequest }
-            if isMemoryFull, queue(request.groupId, topic.topicId, topic.partitionCount - 1) == nil {
+            if !memory.total.hasRoom(of: memoryBytesMax, isNew: groups[request.groupId] == nil),
+                queue(request.groupId, topic.topicId, topic.partitionCount - 1) == nil
+            {
+                memory.total.noteRefusal()
                 return .coordinatorNotAvailable
             }
         }

@@ -54,6 +54,8 @@ package final class RemoteCache: Sendable {
 
     var byteCount: Int { state.withLock { $0.bytes } }
 
+    package var use: (bytes: Int, limit: Int) { state.withLock { ($0.bytes, $0.bytesMax) } }
+
     package func limit(to bytes: Int) { state.withLock { $0.bytesMax = bytes } }
 
     func read(_ item: RemoteItem, now: Instant) -> Loaded? {

@@ -1,5 +1,6 @@
 package import Configuration
 import StoreConfiguration
+import Vocabulary
 
 /// The properties of tiered storage (KIP-405) that the controller and the local log do not read.
 package enum TieringProperties {
@@ -11,7 +12,7 @@ package enum TieringProperties {
         "The age up to which records may be missing from the newest restore point. Needletail only.")
     package static let cacheBytes: Setting<Int64> = .init(
         "remote.storage.cache.bytes", 128 << 20, in: .atLeast(1 << 20), reach: .clusterWide,
-        memoryDivisor: 16,
+        memory: .remoteCache,
         "Memory for data read from the object store. Needletail only.")
     package static let restoreLeaseMs: Setting<Int64> = .init(
         "remote.storage.restore.lease.ms", 21_600_000, in: .atLeast(1000), reach: .clusterWide,

@@ -27,7 +27,9 @@ package struct TieringFeature: Feature {
 
     package let storage: RemoteStorage = RemoteStorage()
 
-    package init(broker: Broker) {}
+    package init(broker: Broker) {
+        broker.memory.add(.remoteCache) { [cache = storage.cache] in (cache.use.bytes, cache.use.limit, 0) }
+    }
 
     package func start(on services: DataServices) {
         let loop = services.loop

@@ -2,7 +2,6 @@ package import BrokerCore
 package import BrokerRuntime
 package import Configuration
 import CoordinatorRuntime
-import Coordinators
 import Replicas
 import Requests
 import Transactions
@@ -25,13 +24,21 @@ package struct TransactionsFeature: Feature {
     }
 
     /// Limited per broker, and shared by the shards of all loops.
-    let memory: CoordinatorMemory = CoordinatorMemory()
+    let memory: MemoryAccount
     let counts: PerLoop<(ids: Int, open: Int)> = PerLoop()
     let committed: SharedCounter = SharedCounter()
     let aborted: SharedCounter = SharedCounter()
     let timedOut: SharedCounter = SharedCounter()
 
-    package init(broker: Broker) {}
+    package init(broker: Broker) {
+        memory = MemoryAccount(limit: broker.config.memoryBudget[.transactions])
+        broker.memory.add(
+            .transactions, memory,
+            (
+                "new transactional ids",
+                "Reuse the ids, or raise memory.budget.bytes. Those that are idle for an hour make room."
+            ))
+    }
 
     package func start(on services: DataServices) {
         let registry = services.loop.registry

@@ -74,7 +74,7 @@ package struct Transaction: Sendable, Equatable {
     }
 
     /// About what it takes in memory, beside its id.
-    var byteCount: Int { 300 + partitions.reduce(0) { $0 + $1.key.text.utf8.count + 4 * $1.value.count + 64 } }
+    var byteCount: Int { 450 + partitions.reduce(0) { $0 + $1.key.text.utf8.count + 4 * $1.value.count + 64 } }
 
     // MARK: - Its record
 

@@ -46,8 +46,6 @@ package final class TransactionShard: CoordinatorMachine {
     private var decided: (commits: UInt64, aborts: UInt64) = (0, 0)
     var timedOut: [(id: String, transaction: Transaction)] = []
     private let memory: MemoryShare
-    /// What all ids of a broker may take.
-    private static let bytesMax = 256 << 20
     private var hasRefusedForMemory = false
 
     /// As clients would wait before they ask again, and some more.
@@ -55,7 +53,7 @@ package final class TransactionShard: CoordinatorMachine {
     /// A producer whose coordinator was away had no chance to end its transaction in time.
     private static let graceMs: Int64 = 10_000
 
-    package init(_ settings: TransactionSettings, _ producerIDs: ProducerIDs, _ memory: CoordinatorMemory, image: ClusterImage, now: Moment) {
+    package init(_ settings: TransactionSettings, _ producerIDs: ProducerIDs, _ memory: MemoryAccount, image: ClusterImage, now: Moment) {
         self.memory = MemoryShare(of: memory)
         self.settings = settings
         self.producerIDs = producerIDs
@@ -147,9 +145,10 @@ package final class TransactionShard: CoordinatorMachine {
     func refusalForWantOfRoom(isNew: Bool) -> ErrorCode? {
         let limit = now.instant.adding(milliseconds: settings.expirationMs - Self.idleMinMs)
         for _ in 0..<Self.forgottenAtOnce {
-            if memory.total.hasRoom(of: Self.bytesMax, isNew: isNew) { return nil }
+            if memory.total.hasRoom(isNew: isNew) { return nil }
             guard let id = expiries.takeDue(at: limit) else {
                 hasRefusedForMemory = true
+                memory.total.noteRefusal()
                 return .coordinatorNotAvailable
             }
             forget(id.text)

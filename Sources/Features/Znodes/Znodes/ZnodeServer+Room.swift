@@ -1,4 +1,5 @@
 import BrokerRuntime
+import MetadataLog
 import Vocabulary
 
 /// Answers are made only as fast as they are read: a request of a few bytes may ask for millions, and a client need not read them.
@@ -9,9 +10,9 @@ extension ZnodeServer {
     /// Answers of one turn, about: heartbeats wait for its end.
     private static var turnBytesMax: Int { 8 << 20 }
     /// What all clients together may have to read, about.
-    private static var unreadBytesMax: Int { 128 << 20 }
+    private var unreadBytesMax: Int { min(128 << 20, max(2 * settings.answerBytesMax, memoryBudget.scaled(128 << 20))) }
     /// It is looked who reads after so many bytes.
-    private static var lookBytes: Int { 32 << 20 }
+    private var lookBytes: Int { unreadBytesMax / 4 }
 
     func hasRoom(_ client: ZooKeeperConnection) -> Bool {
         clients.bytesThisTurn < Self.turnBytesMax
@@ -45,11 +46,11 @@ extension ZnodeServer {
     func noteWritten(_ bytes: Int) {
         clients.bytesThisTurn += bytes
         clients.bytesSinceLook += bytes
-        guard clients.bytesSinceLook >= Self.lookBytes else { return }
+        guard clients.bytesSinceLook >= lookBytes else { return }
         clients.bytesSinceLook = 0
         var unread = clients.all.map { (client: $0, bytes: $0.connection.output.byteCount) }.sorted { $0.bytes < $1.bytes }
         var total = unread.reduce(0) { $0 + $1.bytes }
-        while total > Self.unreadBytesMax, let most = unread.popLast() {
+        while total > unreadBytesMax, let most = unread.popLast() {
             drop(most.client, "response buffer limit exceeded, and this client has the largest backlog")
             total -= most.bytes
         }

@@ -15,6 +15,7 @@ import ZooKeeper
 /// has under way; what changes something the leader decides.
 package final class ZnodeServer {
     let settings: CoordinationSettings
+    let memoryBudget: MemoryBudget
     private let skipsACLs: Bool
     private let allowsTTL: Bool
     let quorum: QuorumMember
@@ -34,6 +35,7 @@ package final class ZnodeServer {
     package init(_ quorum: QuorumMember, broker: Broker, security: ZooKeeperSecurity, turn: LoopTurn) {
         self.quorum = quorum
         self.turn = turn
+        memoryBudget = broker.config.memoryBudget
         authenticator = ZnodeAuthenticator(security, quorum.config, turn: turn)
         clusterAccess = ClusterAccess(quorum, broker: broker, turn: turn)
         settings = quorum.state.coordinationSettings

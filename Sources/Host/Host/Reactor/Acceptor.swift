@@ -119,6 +119,7 @@ extension LoopThread {
             }
             if let refusal = admit(address, at: listener) {
                 acceptor?.refuse(refusal.property)
+                context.limits.noteRefusal()
                 close(descriptor)
                 continue
             }

@@ -1,3 +1,5 @@
+import Vocabulary
+
 /// The budget for what a loop's connections buffer before they have authenticated.
 ///
 /// Over the budget, those that have held memory longest are closed. A real client holds it for one round trip, so
@@ -8,8 +10,8 @@ struct AuthenticationMemory {
     private var total: Int = 0
     private var nextOrder: Int = 0
 
-    static func forClients(sharedBy loops: Int) -> AuthenticationMemory {
-        AuthenticationMemory(bytesMax: max(2 << 20, (64 << 20) / loops))
+    static func forClients(sharedBy loops: Int, _ budget: MemoryBudget) -> AuthenticationMemory {
+        AuthenticationMemory(bytesMax: max(2 << 20, budget.scaled(64 << 20) / loops))
     }
 
     static var forQuorum: AuthenticationMemory { AuthenticationMemory(bytesMax: 32 << 20) }

@@ -27,6 +27,7 @@ package final class ConnectionLimits: Sendable {
         var perAddressMax: Int
         var overrides: [String: Int]
         var total = 0
+        var refusals: Int = 0
         var byAddress: [String: Int] = [:]
     }
 
@@ -56,6 +57,9 @@ package final class ConnectionLimits: Sendable {
     }
 
     package var count: Int { state.withLock { $0.total } }
+    package var countMax: Int { state.withLock { min(ceiling, $0.totalMax) } }
+    package var refusals: Int { state.withLock { $0.refusals } }
+    func noteRefusal() { state.withLock { $0.refusals += 1 } }
     /// How many connections there are above the total.
     var excess: Int { state.withLock { max(0, $0.total - $0.totalMax) } }
     var isProtected: Bool { share == .protected }

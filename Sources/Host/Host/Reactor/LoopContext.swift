@@ -4,7 +4,7 @@ import Partitions
 package import Platform
 package import Ports
 import Synchronization
-import Vocabulary
+package import Vocabulary
 
 /// Sizes and times of the reactor, from the configuration.
 package struct ReactorSettings: Sendable {
@@ -17,6 +17,7 @@ package struct ReactorSettings: Sendable {
     package var receiveBufferBytes: Int32 = -1
     /// `queued.max.request.bytes`
     package var requestMemoryBytes = 256 << 20
+    package var memoryBudget: MemoryBudget = MemoryBudget()
     /// How often a loop looks whether the frames under way arrive.
     package var lookNanoseconds: Int64 = 3_000_000_000
     /// How long a dial waits for DNS.

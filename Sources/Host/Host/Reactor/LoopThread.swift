@@ -66,7 +66,7 @@ final class LoopThread<Logic: LoopLogic> {
         now = SystemClock.now()
         idle = IdleWheel(idleNanoseconds: settings.idleNanoseconds, now: now.instant)
         authenticationDeadlines = AuthenticationDeadlines(timeoutMs: settings.authenticationTimeoutMs)
-        authenticationMemory = (.forClients(sharedBy: id == .quorum ? 2 : settings.dataLoops), .forQuorum)
+        authenticationMemory = (.forClients(sharedBy: id == .quorum ? 2 : settings.dataLoops, settings.memoryBudget), .forQuorum)
         load = LoadMeter(now: now.instant)
         lastTrim = now.instant
         nextLook = Instant(nanoseconds: now.instant.nanoseconds + settings.lookNanoseconds)

@@ -45,6 +45,10 @@ package final class Reactor: Sendable {
     /// Bytes that requests take in memory.
     package var requestBytes: Int { context.memory.taken }
 
+    package func report(to monitor: MemoryMonitor) {
+        monitor.add(.requests) { [memory = context.memory, limit = context.settings.requestMemoryBytes] in (memory.taken, limit, 0) }
+    }
+
     package var connectionRates: ConnectionRates { context.rates }
     package var refusals: RefusalLog { context.refusals }
 

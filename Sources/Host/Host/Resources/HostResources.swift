@@ -5,6 +5,8 @@ import Glibc
 package struct HostResources: Sendable, Equatable {
     package let cpus: Int
     package let memoryBytes: Int
+    /// The default of `memory.budget.bytes`. A machine also runs other programs, and needs its page cache.
+    package let memoryBudgetBytes: Int
 
     /// Read once: thread counts and buffer limits do not change while the process runs.
     package static let current = HostResources(
@@ -16,6 +18,7 @@ package struct HostResources: Sendable, Equatable {
     package init(affinityCPUs: Int, physicalBytes: Int, groups: ControlGroups) {
         cpus = max(1, min(affinityCPUs, groups.cpus ?? .max))
         memoryBytes = min(physicalBytes > 0 ? physicalBytes : .max, groups.memoryBytes ?? .max)
+        memoryBudgetBytes = memoryBytes == groups.memoryBytes ? memoryBytes : memoryBytes / 2
     }
 
     static func contents(of path: String) -> String? {

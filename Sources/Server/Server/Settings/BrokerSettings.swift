@@ -170,7 +170,15 @@ package struct BrokerSettings: Sendable {
                 "lists \(journalDirs.count) directories, but log.dirs lists \(logDirs.count); set one per log directory, or one for all")
         }
         problems = reader.problems
-        if problems.isEmpty { MemoryDefaults.apply(to: &self, memoryBytes: HostResources.current.memoryBytes) }
+        guard problems.isEmpty else { return }
+        let budget = MemoryBudget(bytes: reader[NodeProperties.memoryBudgetBytes] ?? HostResources.current.memoryBudgetBytes)
+        if budget.bytes > HostResources.current.memoryBytes {
+            warnings.append(
+                LogLine(
+                    .warning, "memory.budget.bytes exceeds the memory that the broker may use; lower it, or remove it.",
+                    [("memory.bytes", "\(HostResources.current.memoryBytes)")]))
+        }
+        MemoryDefaults.apply(budget, to: &self)
     }
 
     package var zookeeperConnectionsPerAddressMax: Int {

@@ -17,7 +17,7 @@ final class Fixture {
     private var lastCaller: UInt64 = 0
     private var answers: [UInt64: any Message] = [:]
     private let settings: GroupSettings
-    let memory = CoordinatorMemory()
+    let memory = MemoryAccount()
 
     init(_ change: (inout GroupSettings) -> Void = { _ in }) {
         var settings = GroupSettings()

@@ -143,7 +143,7 @@ struct DeliveryQueueTests {
     func `every task is accepted once and never early or while held across failovers`(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         var queue = makeQueue(records: 0) { ($0.lockMs, $0.deliveryLimit, $0.backoffMs) = (50, 200, 5) }
-        let stored = StoredQueue(ShareQueueKey(), memory: MemoryShare(of: CoordinatorMemory()))
+        let stored = StoredQueue(ShareQueueKey(), memory: MemoryShare(of: MemoryAccount()))
         var compacted: [[UInt8]: CoordinatorRecord] = [:]
         var (notBefore, accepted): ([Int64], Set<Int64>) = ([], [])
         for time in Int64(0)..<1000 {

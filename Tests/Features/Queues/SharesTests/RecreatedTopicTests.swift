@@ -17,7 +17,7 @@ struct RecreatedTopicTests {
 
     private static func makeShard(_ image: ClusterImage) -> ShareStateShard {
         let now = Moment(instant: Instant(nanoseconds: 0), timestamp: 0)
-        return ShareStateShard(CoordinatorMemory(), image: image, now: now, seed: 1)
+        return ShareStateShard(MemoryAccount(), image: image, now: now, seed: 1)
     }
 
     private mutating func reload() throws {

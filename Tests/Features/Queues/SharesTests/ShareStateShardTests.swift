@@ -11,7 +11,7 @@ struct ShareStateShardTests {
 
     init() throws {
         let now = Moment(instant: Instant(nanoseconds: 0), timestamp: 0)
-        shard = ShareStateShard(CoordinatorMemory(), image: ClusterImage(), now: now, seed: 1)
+        shard = ShareStateShard(MemoryAccount(), image: ClusterImage(), now: now, seed: 1)
         try shard.replay(CoordinatorRecord(ShareQueueKey.recordType, ShareQueueKey(), ShareQueueValue()))
     }
 

@@ -17,7 +17,8 @@ final class Fixture {
     private(set) var now = Moment(instant: Instant(nanoseconds: 0), timestamp: 1_700_000_000_000)
     private let settings: TransactionSettings
     let producerIDs = ProducerIDs()
-    let memory = CoordinatorMemory()
+    let memory = MemoryAccount(limit: 256 << 20)
+    lazy var others = MemoryShare(of: memory)
     private var lastCaller: UInt64 = 0
     private var answers: [UInt64: any Message] = [:]
 
@@ -64,7 +65,8 @@ final class Fixture {
     }
 
     /// Another broker takes over, with what the log says.
-    func failOver() throws {
+    func failOver(isClockCompared: Bool = true) throws {
+        let now = Moment(instant: now.instant, timestamp: now.timestamp, expiryTime: isClockCompared ? nil : 0)
         let next = TransactionShard(settings, producerIDs, memory, image: shard.image, now: now)
         for record in log { try next.replay(record) }
         while next.prepare() {}

@@ -204,18 +204,18 @@ struct TransactionShardTests {
 
     @Test func `all ids of a broker together have a bound`() throws {
         let producer = try started()
-        fixture.memory.add(256 << 20)
+        fixture.others.add(256 << 20)
         #expect(fixture.begin(id: "another") == .failure(.coordinatorNotAvailable))
         #expect(fixture.add(producer) == .coordinatorNotAvailable)
         #expect(fixture.shard.takeRefusedForMemory())
-        fixture.memory.add(-256 << 20)
+        fixture.others.add(-256 << 20)
         #expect(fixture.add(producer) == ErrorCode.none)
         #expect(try started("another").epoch == 0)
         // Those that nobody has used for long make room.
-        fixture.memory.add(192 << 20)
+        fixture.others.add(192 << 20)
         #expect(fixture.begin(id: "third") == .failure(.coordinatorNotAvailable))
         fixture.sleep(ms: 3_600_000)
-        fixture.memory.add(-400)
+        fixture.others.add(-600)
         #expect(try started("third").epoch == 0)
         #expect(fixture.shard.transactions["another"] == nil && fixture.state() != nil, "and none whose transaction is open")
     }

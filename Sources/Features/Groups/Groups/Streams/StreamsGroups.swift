@@ -134,7 +134,7 @@ package final class StreamsGroups {
         var added = member.byteCount - (known?.byteCount ?? 0)
         let topologyBytes = topology.map { $0.byteCount - (group?.topology.byteCount ?? 0) } ?? 0
         if group == nil { added += id.utf8.count + GroupDesk.groupBytes }
-        if let error = desk.refusal(toAdd: added, topologyBytes: topologyBytes) {
+        if let error = desk.refusal(toAdd: added, topologyBytes: topologyBytes, isNewGroup: group == nil) {
             throw GroupRefusal(
                 error,
                 "The coordinator has reached its memory limit for members or topologies. Delete unused groups."

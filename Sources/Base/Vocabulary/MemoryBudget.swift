@@ -1,0 +1,37 @@
+/// The one figure from which a broker's memory limits follow.
+package struct MemoryBudget: Equatable, Sendable {
+    /// The raw values are the labels of the metrics.
+    package enum Purpose: String, CaseIterable, Sendable {
+        case producers, offsets, connections, requests, transactions, compaction, queues
+        case groupMembers = "group_members"
+        case remoteCache = "remote_cache"
+        case shareState = "share_state"
+        case writeBuffers = "write_buffers"
+
+        /// The shares leave a ninth for the program, its metadata and its smaller buffers.
+        package var divisor: Int {
+            switch self {
+            case .producers: 6
+            case .offsets, .connections, .requests: 8
+            case .groupMembers, .transactions, .compaction, .remoteCache: 16
+            case .shareState, .queues, .writeBuffers: 32
+            }
+        }
+    }
+
+    /// From this budget on, the smaller buffers have their full size.
+    private static let ampleBytes: Int = 4 << 30
+
+    package let bytes: Int
+
+    package init(bytes: Int = 8 << 30) { self.bytes = bytes }
+
+    package subscript(purpose: Purpose) -> Int { bytes / purpose.divisor }
+
+    /// A limit that has no share of its own, because only stalled clients or disks reach it.
+    /// - Parameter copies: how many loops have that limit.
+    package func scaled(_ limit: Int, copies: Int = 1) -> Int {
+        let factor = Double(bytes) / Double(Self.ampleBytes) / Double(copies)
+        return Int(Double(limit) * min(1, max(factor, 1 / 16)))
+    }
+}
