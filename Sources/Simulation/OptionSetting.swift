@@ -91,7 +91,20 @@ package struct OptionSetting {
         all["fileSuffix"] = plain(\.faults.operations.fileSuffix)
         return all.merging(workloadSetters) { first, _ in first }.merging(shareSetters) { first, _ in first }
             .merging(livenessSetters) { first, _ in first }.merging(tieringSetters) { first, _ in first }
-            .merging(historySetters) { first, _ in first }
+            .merging(historySetters) { first, _ in first }.merging(agingSetters) { first, _ in first }
+    }
+
+    /// Each of these turns the aging mode on.
+    private static var agingSetters: [String: Setter] {
+        let all: [String: Setter] = [
+            "days": number(\.aging.days, min: 1), "restartDays": number(\.aging.restartDays, min: 1),
+        ]
+        return all.mapValues { setter in
+            { options, text in
+                options.enableAging()
+                return setter(&options, text)
+            }
+        }
     }
 
     /// Each of these turns the history mode on.

@@ -88,7 +88,7 @@ package final class Simulation {
     // MARK: - Phases
 
     private func comeUp() {
-        cluster.inspect(everyMs: 250)
+        cluster.inspect(everyMs: options.aging.isEnabled ? 2000 : 250)
         for node in cluster.nodes {
             node.mayFail = false
             node.start()
@@ -109,6 +109,7 @@ package final class Simulation {
         if options.runsApplications { cluster.applications = ApplicationWorkload(options, cluster: cluster) }
         if options.liveness.isEnabled { return gaps = LivenessScenario(cluster: cluster, plan: plan, options: options).run() }
         if options.history.isEnabled { return HistoryScenario(steps).run() }
+        if options.aging.isEnabled { return AgingScenario(steps).run() }
         steps.carryOutFaults()
         guard !hasOperatorFaults || cluster.topics != nil, world.failure == nil else { return }
         plan.begin()
@@ -136,7 +137,7 @@ package final class Simulation {
         settleTransactions()
         cluster.shares?.drainAndCheck()
         cluster.schemas?.finish()
-        if cluster.store != nil { cluster.awaitRestorePoint() }
+        if cluster.store != nil, !options.aging.isEnabled { cluster.awaitRestorePoint() }
         if cluster.workload.counters.expired > expired {
             world.fail("healthy sessions do not expire", "\(cluster.workload.counters.expired - expired) expired")
         }

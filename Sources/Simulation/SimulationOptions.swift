@@ -38,6 +38,7 @@ package struct SimulationOptions: Sendable {
     package var isSecured: Bool = false
     package var liveness = LivenessOptions()
     package var history: HistoryOptions
+    package var aging: AgingOptions = AgingOptions()
     package var usesSchemas = false
     /// Applications use the ledger's topics through the product's own client.
     var runsApplications: Bool = false
@@ -140,7 +141,7 @@ package struct SimulationOptions: Sendable {
             + (isSecured ? ", secured" : "") + (usesSchemas ? ", schemas" : "") + (runsApplications ? ", applications" : "")
             + ", topics \(workload.topics.specs), actions \(workload.topics.actions.map(\.rawValue))"
             + (workload.shares.isEnabled ? ", \(workload.shares)" : "")
-            + liveness.descriptionIfEnabled + history.descriptionIfEnabled + tieringDescription
+            + liveness.descriptionIfEnabled + history.descriptionIfEnabled + aging.descriptionIfEnabled + tieringDescription
     }
 
     private var tieringDescription: String { store.isEnabled ? ", \(store), \(tiering)" : "" }

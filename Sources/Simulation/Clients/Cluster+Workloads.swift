@@ -34,6 +34,14 @@ extension Cluster {
 
     func setClocks(skewMs: Int64) { for node in nodes { node.clockSkewMs = skewMs } }
 
+    /// Lets quiet time pass at once, by both clocks. Each timer that would have fired in it fires once at its end.
+    func skip(ms: Int64) {
+        let running: [SimulatedNode] = nodes.filter { $0.state == .running }
+        for node in running { node.pause() }
+        world.skip(ms: ms)
+        for node in running { node.resume() }
+    }
+
     /// Kills and starts every broker, which empties the caches.
     func restartAll() {
         for node in nodes {

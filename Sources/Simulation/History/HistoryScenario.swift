@@ -6,7 +6,6 @@ import Messages
 import Metadata
 import Partitions
 import PlacementAdmin
-import Replicas
 import SimulatedDisk
 import Vocabulary
 
@@ -73,9 +72,9 @@ final class HistoryScenario {
         let peak = Int64(16_500 * options.batchBytes / cluster.nodes.count)
         for node in cluster.nodes {
             node.disks[1].setCapacity(peak * 100 / options.fullPercent)
-            node.didLog = { [world, unowned node] message in
-                guard message.hasSuffix("full; rejecting writes to it.") else { return }
-                world.fail("automatic moves fill no disk", "broker \(node.number): \(message)")
+            node.didLog = { [world, unowned node] line in
+                guard line.message.hasSuffix("full; rejecting writes to it.") else { return }
+                world.fail("automatic moves fill no disk", "broker \(node.number): \(line.message)")
             }
         }
     }
@@ -102,7 +101,7 @@ final class HistoryScenario {
             steps.start(node)
         case .maintenance: maintain(node)
         case .restart:
-            stopCleanly(node)
+            steps.stopCleanly(node)
             steps.wait(upToMs: 2000)
             steps.start(node)
         case .drain: drain(node)
@@ -154,15 +153,6 @@ final class HistoryScenario {
 
     // MARK: - Planned changes
 
-    private func stopCleanly(_ node: SimulatedNode) {
-        guard node.state == .running else { return }
-        node.post(.control(StopNotice()))
-        cluster.require("a broker hands over before it stops", everyMs: 2) {
-            node.hasHandedOver ? nil : cluster.standing
-        }
-        steps.halt(node, by: .stop)
-    }
-
     private func maintain(_ node: SimulatedNode) {
         cluster.require("a maintenance can start") {
             let outcome = CommandSession.run(in: cluster) {
@@ -175,7 +165,7 @@ final class HistoryScenario {
             cluster.leader === node || image.partitions.values.contains { $0.leader == node.id }
                 ? cluster.standing : nil
         }
-        stopCleanly(node)
+        steps.stopCleanly(node)
         awaitIdleBalancer()
         cluster.require("the quorum has a leader") { voters.isEmpty ? cluster.standing : nil }
         let before = (placement.map { $0.contains(node.id) }, voters.contains(node.id))

@@ -116,6 +116,7 @@ enum SimulatedBroker {
         config.properties.merge(options.workload.topics.brokerProperties) { _, given in given }
         config.properties.merge(options.store.brokerProperties) { _, given in given }
         if options.liveness.isEnabled { config.properties.merge(options.liveness.brokerProperties(brokers: options.brokerRoleCount)) { _, given in given } }
+        if options.aging.isEnabled { config.properties = [:] }
         config.properties.merge(options.properties) { _, given in given }
         // Workloads end by moving all clocks forward, which a node that cannot compare clocks would doubt for an hour.
         if !options.liveness.isEnabled { config.quorum.clockJumpHoldMs = clockJumpHoldMs }
@@ -176,6 +177,7 @@ enum SimulatedBroker {
         booted.hasHandedOver = { broker.quorum.hasHandedOver }
         booted.isCatchingUp = { broker.quorum.isCatchingUp }
         booted.shareStateBytes = { Int(features[QueuesFeature.self].metrics.memory.bytes) }
+        booted.stateBytes = { broker.memory.stateBytes }
         booted.closedLogCount = { broker.metrics.control.closedLogs }
         booted.committedRecordsTruncated = { broker.metrics.byLoop.reduce(0) { $0 + $1.counters.committedRecordsTruncated } }
         return booted

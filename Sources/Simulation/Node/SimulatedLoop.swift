@@ -72,6 +72,7 @@ package struct BootedBroker {
     var isCatchingUp: () -> Bool = { false }
     var hasHandedOver: () -> Bool = { true }
     var closedLogCount: () -> Int = { 0 }
+    var stateBytes: () -> Int = { 0 }
     var shareStateBytes: () -> Int = { 0 }
     var committedRecordsTruncated: () -> UInt64 = { 0 }
 }

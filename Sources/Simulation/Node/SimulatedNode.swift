@@ -59,7 +59,7 @@ package final class SimulatedNode {
     var keepsPageCache: Bool = false
     var store: SimulatedStore?
     var clusterID: String = SimulatedBroker.clusterID
-    var didLog: ((_ message: String) -> Void)?
+    var didLog: ((LogLine) -> Void)?
     /// It runs on the metadata log from before a quorum recovery, which the checkers no longer follow.
     var hasOldHistory = false
     var preemption: (onceIn: Int, maxMs: Int64) = (0, 1)
@@ -78,6 +78,7 @@ package final class SimulatedNode {
     var isCatchingUp: Bool { booted?.isCatchingUp() ?? true }
     var hasHandedOver: Bool { booted?.hasHandedOver() ?? true }
     var closedLogCount: Int { booted?.closedLogCount() ?? 0 }
+    var stateBytes: Int { booted?.stateBytes() ?? 0 }
     var shareStateBytes: Int { booted?.shareStateBytes() ?? 0 }
     var committedRecordsTruncated: UInt64 { booted?.committedRecordsTruncated() ?? 0 }
     var id: BrokerID { BrokerID(Int32(number)) }
@@ -330,7 +331,7 @@ package final class SimulatedNode {
 
     func log(_ line: LogLine) {
         guard line.level != .debug else { return }
-        didLog?(line.message)
+        didLog?(line)
         let fields = line.fields.map { "\($0.key)=\($0.value)" }.joined(separator: " ")
         world.note(place, "log:", text: fields.isEmpty ? line.message : line.message + " " + fields)
     }

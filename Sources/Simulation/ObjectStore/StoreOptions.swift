@@ -24,7 +24,7 @@ struct StoreOptions: Sendable {
     var skipsUploaded: Bool = false
     private var uploadIntervalMs: Int64 = 1000
     private(set) var pageKeys: Int = 5
-    private(set) var sizes: RemoteSizes = RemoteSizes()
+    var sizes: RemoteSizes = RemoteSizes()
 
     init() {
         (sizes.blockBytes, sizes.segmentBytes, sizes.pageSegments, sizes.chunkBytes) = (400, 1200, 3, 100)

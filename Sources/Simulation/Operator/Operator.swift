@@ -1,6 +1,8 @@
+import BrokerRuntime
 import HashTreeCollections
 import Messages
 import Metadata
+import Replicas
 import SimulatedDisk
 import Vocabulary
 
@@ -49,6 +51,16 @@ struct Operator {
             cluster.run(forMs: 3000) { node.state == .stopped }
         }
         node.crash(halt == .power ? .power : .process)
+    }
+
+    /// Like `halt`, after the broker has handed over its partitions.
+    func stopCleanly(_ node: SimulatedNode) {
+        guard node.state == .running else { return }
+        node.post(.control(StopNotice()))
+        cluster.require("a broker hands over before it stops", everyMs: 2) {
+            node.hasHandedOver ? nil : cluster.standing
+        }
+        halt(node, by: .stop)
     }
 
     func start(_ node: SimulatedNode) {

@@ -1,3 +1,4 @@
+import BrokerRuntime
 import HashTreeCollections
 import JSONValues
 import Messages
@@ -50,7 +51,8 @@ final class TopicWorkload {
             }
         }
         for node in cluster.nodes {
-            node.didLog = { message in
+            node.didLog = { line in
+                let message: String = line.message
                 if message.hasPrefix(Self.lostStateWarning) {
                     for log in logs where log.spec.isTiered || log.spec.switchesTiering {
                         log.mayRepeatBatches = true

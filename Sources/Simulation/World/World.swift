@@ -64,6 +64,17 @@ package final class World {
         schedule(.timer(timerCount), afterMicroseconds: delay)
     }
 
+    /// What is scheduled moves with the time.
+    func skip(ms: Int64) {
+        var later = EventQueue<Happening>()
+        while let (at, happening) = queue.take() {
+            // A loop asks for its next turn again.
+            if case .turn = happening { continue }
+            later.put(happening, at: at.adding(milliseconds: ms))
+        }
+        (queue, now) = (later, now.adding(milliseconds: ms))
+    }
+
     func fire(timer id: Int) { timers.removeValue(forKey: id)?() }
 
     /// Goes on to the next happening, if it is due before `end`; else to `end`.
