@@ -4,6 +4,7 @@ import os
 import socket
 import statistics
 import sys
+import threading
 import time
 from collections import Counter
 from collections.abc import Sequence
@@ -16,7 +17,7 @@ from confluent_kafka.cimpl import NewTopic
 from kazoo.client import KazooClient
 
 from runner.experiment import experiment
-from runner.machine import proc_field, repeating
+from runner.machine import cpu_seconds, proc_field, repeating
 from runner.run import Run
 from runner.table import Figures
 from Support.clients.administration import result
@@ -27,6 +28,11 @@ from Support.ensemble import NeedletailServer
 from Support.formats import wire
 
 TOPIC = "steady"
+# Written by short-lived producers, and moved.
+JOB_TOPICS = {
+    "compacted": {"cleanup.policy": "compact", "remote.storage.enable": "true"},
+    "tiered": {"remote.storage.enable": "true", "local.retention.ms": "30000", "retention.ms": "120000"},
+}
 SHORT_EXPIRY = {
     "log.retention.ms": 60_000,
     "log.roll.ms": 30_000,
@@ -38,11 +44,14 @@ SHORT_EXPIRY = {
     "producer.id.expiration.ms": 60_000,
     "transactional.id.expiration.ms": 60_000,
     "metadata.log.max.snapshot.interval.ms": 60_000,
+    "remote.log.storage.system.enable": "true",
+    "remote.storage.upload.interval.ms": 30_000,
+    "remote.log.manager.task.interval.ms": 5000,
     "share.coordinator.state.topic.num.partitions": 3,
 }
 # Seconds between two cycles.
 PAUSES = {"records": 1, "connections": 0.5, "topics": 10, "classic": 8, "consumer": 8, "share": 10, "transactions": 8,
-          "znodes": 3, "http": 1}
+          "znodes": 3, "http": 1, "jobs": 1, "moves": 30, "restarts": 300}
 
 
 class Churn:
@@ -50,6 +59,8 @@ class Churn:
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
+        # Held by a restart, and by what needs all three brokers.
+        self._all_running = threading.Lock()
         self._config = cluster.client_config()
         self._admin = AdminClient(self._config)
         self._producer = Producer(self._config | {"enable.idempotence": True})
@@ -68,12 +79,31 @@ class Churn:
 
     def topics(self, cycle: int) -> None:
         name = f"topic-{cycle}"
-        result(self._admin.create_topics([NewTopic(name, 2, 3)]))
+        with self._all_running:
+            result(self._admin.create_topics([NewTopic(name, 2, 3)]))
         try:
             self._cluster.write(name, {0: [b"a"], 1: [b"b"]})
             self._cluster.read(name)
         finally:
             result(self._admin.delete_topics([name]))
+
+    def jobs(self, cycle: int) -> None:
+        producer = Producer(self._config | {"enable.idempotence": True})
+        for topic in JOB_TOPICS:
+            producer.produce(topic, bytes(100) if cycle % 7 else None, key=str(cycle % 100))
+        assert producer.flush(30) == 0, "a record was not acknowledged"
+
+    def moves(self, cycle: int) -> None:
+        replicas = f"{cycle % 3 + 1},{(cycle + 1) % 3 + 1}"
+        with self._all_running:
+            for topic in JOB_TOPICS:
+                self._cluster.tool("topic", "reassign", topic, "--partition", 0, "--replicas", replicas)
+
+    def restarts(self, cycle: int) -> None:
+        """Of the third broker only, because a restart hides a leak."""
+        if cycle > 2:  # Each period of churn begins with a cycle of every kind.
+            with self._all_running:
+                self._cluster.servers[2].restart(clean=True)
 
     def classic(self, cycle: int) -> None:
         self._consume("classic", cycle)
@@ -129,7 +159,7 @@ class Churn:
                 api.call("POST", f"topics/{TOPIC}/records", {"value": "http"})
 
     def _server(self, cycle: int) -> NeedletailServer:
-        return self._cluster.servers[cycle % 3]
+        return self._cluster.servers[cycle % 2]
 
     def _consume(self, protocol: str, cycle: int) -> None:
         name = f"{protocol}-{cycle}"
@@ -152,21 +182,26 @@ def sample(server: NeedletailServer) -> Figures:
 def add_slopes(run: Run, history: dict[float, list[Figures]]) -> None:
     """`history` has the sample of each broker, by seconds since the start."""
     times = list(history)[(len(history) - 1) // 2:]
-    for samples in zip(*(history[at] for at in times), strict=True) if len(times) > 1 else ():
+    for start, *samples in zip(*(history[at] for at in [min(history), *times]), strict=True) if len(times) > 1 else ():
         for name in samples[0]:
             values = [each[name] for each in samples]
             slope = statistics.linear_regression(times, values).slope * 3600
-            run.table.add(name, {"halfway": values[0], "end": values[-1], "growth per hour": slope})
+            run.table.add(name, {"start": start[name], "halfway": values[0], "end": values[-1], "growth per hour": slope})
 
 
 @experiment(120, {"minutes": 0.005}, churn=PAUSES)
 def soak(run: Run, minutes: float = 120, interval: float = 60, churn: Sequence[str] = tuple(PAUSES),
          speed: float = 1) -> None:
-    """The resources of each of three brokers under light, steady churn. Growth is that of the run's second half.
-    Every name is used once, and is deleted or expires within minutes. SIGINT ends the run early, with a report.
+    """The resources of two brokers under light, steady churn, while a third restarts every five minutes.
+    Every name is used once, and is deleted or expires within minutes. A compacted and a tiered topic keep moving.
+    The start is after a tenth of the run. There and at the end, the churn pauses for the idle CPU to be measured.
+    Growth is that of the run's second half. SIGINT ends the run early, with a report.
     """
-    cluster = run.start(Cluster(run.directory), properties=SHORT_EXPIRY | run.steady_roles).cluster
+    properties = SHORT_EXPIRY | {"remote.storage.url": f"file://{run.directory}/bucket"} | run.steady_roles
+    cluster = run.start(Cluster(run.directory), properties=properties).cluster
     cluster.create(TOPIC)
+    for topic, config in JOB_TOPICS.items():
+        cluster.create(topic, [[1, 2]], config | {"min.insync.replicas": "1"})
     cluster.wait_ready()
     load, cycles, failures, history = Churn(cluster), Counter[str](), Counter[str](), dict[float, list[Figures]]()
 
@@ -178,15 +213,29 @@ def soak(run: Run, minutes: float = 120, interval: float = 60, churn: Sequence[s
             failures[kind] += 1
             print(f"{kind} cycle {cycles[kind]} failed: {error!r}", file=sys.stderr)
 
-    with ExitStack() as stack:
+    def churning() -> ExitStack:
+        stack = ExitStack()
         for kind in dict.fromkeys(["records", *churn]):  # The consumers need records until they have stopped.
             stack.enter_context(repeating(partial(cycle, kind), PAUSES[kind] / speed))
+        return stack
+
+    def measure_idle(moment: str) -> None:
+        seconds, before = min(30, minutes * 6), [cpu_seconds(server.pid) for server in measured]
+        time.sleep(seconds)
+        for server, used in zip(measured, before, strict=True):
+            run.table.add("idle CPU, % of a core", {moment: 100 * (cpu_seconds(server.pid) - used) / seconds})
+
+    measured, began, elapsed = cluster.servers[:2], time.monotonic(), 0.0
+    with churning():
+        time.sleep(minutes * 6)
+    measure_idle("start")
+    with churning() as stack:
         stack.callback(add_slopes, run, history)
-        began, elapsed = time.monotonic(), 0.0
         while elapsed < minutes * 60 or len(history) < 2:
             elapsed = time.monotonic() - began
-            history[elapsed] = [sample(server) for server in cluster.servers]
+            history[elapsed] = [sample(server) for server in measured]
             print(f"{elapsed / 60:6.1f} min:", *history[elapsed], file=sys.stderr)
             time.sleep(max(0, min(interval, minutes * 60 - elapsed)))
+    measure_idle("end")
     if failing := [kind for kind in failures if failures[kind] * 100 > cycles[kind]]:
         raise RuntimeError(f"more than 1% of the cycles of {', '.join(failing)} failed, which may hide a leak")
