@@ -1,0 +1,31 @@
+"""One budget limits a broker's memory, and a limit that refuses clients is reported."""
+
+from Support.broker import eventually
+from Support.clients.flood import EstablishedClients, Flood, by_purpose
+from Support.cluster import metric
+
+BUDGET = 64 << 20
+
+
+def test_full_limits_refuse_new_clients_only_and_appear_in_status(new_cluster):
+    cluster = new_cluster(1, {"memory.budget.bytes": BUDGET, "share.coordinator.state.topic.num.partitions": 1}).start()
+    server = cluster.servers[0]
+    with EstablishedClients(cluster) as established:
+        cluster.tool("cluster", "status")
+        with Flood(cluster) as flood:
+            flood.run(1.5)
+            established.pass_record()
+            used, limits = (by_purpose(server, f"broker_memory_{name}_bytes") for name in ("used", "limit"))
+    assert all(used[purpose] <= limits[purpose] for purpose in limits), (used, limits)
+    assert sum(limits.values()) < metric(server, "broker_memory_budget_bytes") == BUDGET
+    codes = [f"{purpose}_limit" for purpose in ("producers", "offsets", "group_members", "transactions", "connections")]
+    eventually(lambda: all(map(cluster.tool("cluster", "status", "--json", code=None).__contains__, codes)))
+    assert "raise memory.budget.bytes" in cluster.tool("cluster", "status", code=1)
+
+
+def test_a_property_that_is_set_replaces_its_share(new_cluster):
+    own = {"offsets.memory.max.bytes": 1 << 30, "max.connections": 100, "queued.max.request.bytes": 1 << 28}
+    server = new_cluster(1, {"memory.budget.bytes": BUDGET} | own).start().servers[0]
+    limits = by_purpose(server, "broker_memory_limit_bytes")
+    assert (limits["offsets"], limits["connections"], limits["requests"]) == (1 << 30, 100 * 8192, 1 << 28)
+    assert limits["compaction"] == BUDGET / 16
