@@ -100,7 +100,9 @@ package final class ControlServices: LoopService {
         mailboxes.open(SyncsDone.self) { [self] in syncer.synced($0.outcomes) }
         mailboxes.open(PartitionProposal.self, receive: isr.add)
         mailboxes.open(RetentionPermit.self, receive: maintenance.apply)
-        mailboxes.open(StopNotice.self) { [self] _ in lifecycle.handOverLeadership(roles) }
+        mailboxes.open(StopNotice.self) { [self] in
+            lifecycle.handOverLeadership(roles, controllerWaitMs: $0.controllerWaitMs)
+        }
         mailboxes.open(DiskEvent.self) { [self] in
             switch $0 {
             case .diskFailed(let disk, let error): disks.failed(disk, error)

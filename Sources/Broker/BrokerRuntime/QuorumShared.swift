@@ -18,7 +18,7 @@ package final class QuorumShared: Sendable {
 
     private let successorsAreElected = Atomic(false)
 
-    /// The controller has responded to the shutdown. The new leaders may still be catching up.
+    /// The controller has responded to the shutdown, or is no longer awaited. The new leaders may still be catching up.
     package var hasSuccessors: Bool { successorsAreElected.load(ordering: .acquiring) }
 
     private let leadsNothing = Atomic(false)

@@ -7,8 +7,10 @@
 ///
 /// The new leader is `starting`, and takes no writes, until its followers have fetched from it. A follower that has
 /// missed its epoch would otherwise take over next without having copied from it.
+///
+/// A leader is `stopped`, and rejects writes, if its broker shuts down although the controller has named no successor.
 struct HandoverState: Sendable {
-    enum Phase { case idle, running, ended, starting }
+    enum Phase { case idle, running, ended, starting, stopped }
 
     var phase: Phase = .idle
     private var wasServed: Bool = false

@@ -355,12 +355,28 @@ package struct LeaderReplica: Sendable {
         guard highWatermark < endOffset else { return progress }
         for follower in followers where next.isr.contains(follower.id) {
             if isLagging(follower) { progress.awaitsFollowers = true }
+            // Any of them may lead next, before it has copied from the successor.
+            if follower.report.end < (follower.id == next.leader ? endOffset : promisedEnd) { progress.isSafe = false }
             guard follower.id == next.leader else { continue }
             progress.position = follower.report.end.value
             progress.risksRecords = max(highWatermark, follower.report.end) < acknowledgedEnd
-            progress.isSafe = follower.report.end >= endOffset
         }
         return progress
+    }
+
+    /// The end of the uncommitted records that this or an earlier leader may have acknowledged, or 0.
+    private var promisedEnd: Offset {
+        let end: Offset = max(acknowledgedEnd, termStart)
+        return end > highWatermark ? end : 0
+    }
+
+    var isAcknowledgedCopiedByISR: Bool { followers.allSatisfy { $0.standing != .inSync || $0.report.end >= promisedEnd } }
+
+    /// A replica that can be elected lacks records that were acknowledged with acks=1.
+    var risksAcknowledged: Bool {
+        let hasELR: Bool = inSyncCount < requiredInSync(inSyncMin)
+        return acknowledgedEnd > highWatermark
+            && followers.contains { ($0.standing == .inSync || hasELR) && $0.report.end < acknowledgedEnd }
     }
 
     /// Each in-sync follower has fetched in this leader epoch.

@@ -17,7 +17,9 @@ package struct HandoverProgress: Equatable, Sendable {
 extension Partition {
     /// Whether a write should wait, because the replica is about to switch its directory or its role.
     package var isPausingWrites: Bool {
-        withState { $0.isClosedForMove || $0.handover.phase != .idle && !$0.isOffline }
+        withState {
+            $0.isClosedForMove || $0.handover.phase != .idle && $0.handover.phase != .stopped && !$0.isOffline
+        }
     }
 
     /// - Returns: false if the handover of this leader epoch has already ended.
@@ -42,6 +44,23 @@ extension Partition {
             return true
         }
     }
+
+    /// Ends the writes to a leader whose followers can be elected after it.
+    /// - Returns: false while they lack acknowledged records.
+    package func stopWrites() -> Bool {
+        let hasFollowers: Bool = withState { state in
+            guard state.inSyncCount > 1 else { return false }
+            if state.handover.phase == .idle || state.handover.phase == .starting {
+                state.handover.phase = .stopped
+            }
+            return true
+        }
+        return !hasFollowers
+            || tryFiles { _ in true } != nil && withState { $0.leader?.isAcknowledgedCopiedByISR != false }
+    }
+
+    /// Whether the election of another replica could lose records that this leader acknowledged with acks=1.
+    package var risksAcknowledgedRecords: Bool { withState { $0.leader?.risksAcknowledged == true } }
 
     /// - Parameter next: the state that ends the leader epoch.
     package func handoverProgress(to next: PartitionState) -> HandoverProgress {

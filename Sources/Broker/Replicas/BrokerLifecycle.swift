@@ -139,20 +139,17 @@ package struct BrokerLifecycle {
 
     // MARK: - Shutdown
 
-    /// Moves leadership to other brokers while this one still responds, so that clients do not wait.
-    package func handOverLeadership(_ roles: ReplicaRoles) {
-        let (quorum, own) = (loop.broker.quorum, loop.nodeID)
-        quorum.beginStopping()
-        let awaitHandovers: () -> Void = { [unowned roles] in
-            quorum.successorsElected()
-            roles.whenSettled { quorum.handedOver() }
-        }
-        guard loop.phase == .serving,
-            loop.image.partitions.contains(where: { $1.leader == own && $1.isr.count > 1 })
-        else {
-            return awaitHandovers()
-        }
-        controller.submit(.startBrokerShutdown(own, epoch: loop.brokerEpoch)) { _ in awaitHandovers() }
+    package func handOverLeadership(_ roles: ReplicaRoles, controllerWaitMs: Int64) {
+        ControlledShutdown(loop: loop, roles: roles).begin(controller, waitMs: controllerWaitMs)
+    }
+
+    private func warnOfUncopiedRecords() {
+        let risked: [Partition] = loop.schedule.partitions().filter(\.risksAcknowledgedRecords)
+        guard let first = risked.first else { return }
+        loop.log(
+            .warning,
+            "Only this broker has some records written with acks=1. Start it first, or they may be lost.",
+            first.id.logFields + [("partitions", "\(risked.count)")])
     }
 
     /// The logs of this directory of which the next start must know again that they may have lost cached writes.
@@ -175,6 +172,7 @@ package struct BrokerLifecycle {
 
     /// Blocks. A directory gets its clean-shutdown marker only if all its logs were closed.
     package func closeLogs() {
+        warnOfUncopiedRecords()
         var closed:
             [(
                 logs: [(partition: TopicPartition, topicID: TopicID, marks: LogMarks)], isClean: Bool,
@@ -230,5 +228,7 @@ package struct BrokerLifecycle {
 
 /// The broker stops soon, so other brokers should lead its partitions.
 package struct StopNotice: LoopMessage {
-    package init() {}
+    package let controllerWaitMs: Int64
+
+    package init(controllerWaitMs: Int64 = 2000) { self.controllerWaitMs = controllerWaitMs }
 }

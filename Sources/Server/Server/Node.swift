@@ -197,7 +197,7 @@ package final class Node: Sendable {
         watcher.stop()
         reactor.stopWatchdog()
         settings.saslServices.stop()
-        if wasReady { handOver(until: start.adding(milliseconds: graceMs)) }
+        if wasReady { handOver(graceMs: graceMs) }
         let isDone = reactor.finishLoops(by: SystemClock.instant().adding(milliseconds: graceMs)) && reactor.finishControl(by: limit)
         objectStore?.stop()
         if isDone { waitToLeave(until: min(limit, SystemClock.instant().adding(milliseconds: graceMs))) }
@@ -220,8 +220,10 @@ package final class Node: Sendable {
     private static let startEndsMs: Int64 = 5_000
 
     /// Other brokers take over its partitions, before its clients are let go.
-    private func handOver(until deadline: Instant) {
-        reactor.post(.control(StopNotice()))
+    private func handOver(graceMs: Int64) {
+        reactor.post(.control(StopNotice(controllerWaitMs: graceMs)))
+        // Only a control loop that hangs misses this.
+        let deadline: Instant = SystemClock.instant().adding(milliseconds: graceMs + 1000)
         Self.wait(until: deadline) { broker.quorum.hasSuccessors }
         guard broker.quorum.hasSuccessors else { return }
         Self.wait(until: deadline.adding(milliseconds: QuorumShared.handoverMaxMs)) { broker.quorum.hasHandedOver }

@@ -74,6 +74,20 @@ def losing_nothing(cluster):
     eventually(lambda: acknowledged <= {value for values in cluster.values("t").values() for value in values}, 15)
 
 
+@contextmanager
+def paused_behind(server, leader):
+    """Pauses a broker, and writes enough to "t" to fill its socket."""
+    server.pause()
+    try:
+        producer = Producer({"bootstrap.servers": leader.bootstrap, "acks": 1, "enable.idempotence": False})
+        for _ in range(30):
+            producer.produce("t", bytes(500_000))
+        assert producer.flush(30) == 0
+        yield
+    finally:
+        server.resume()
+
+
 def test_a_maintenance_hands_over_keeps_the_replicas_and_returns_the_leaderships(new_cluster):
     cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES | HEALING).start()
     cluster.create("t", SPREAD, {"min.insync.replicas": "2"})
@@ -141,18 +155,71 @@ def test_a_successor_that_pauses_is_waited_for(new_cluster):
     old, (successor, other) = cluster.leader(), cluster.followers()
     cluster.create("t", [[old.number, successor.number, other.number]])
     with losing_nothing(cluster):
-        successor.pause()
-        try:
-            # Enough to fill its socket.
-            producer = Producer({"bootstrap.servers": old.bootstrap, "acks": 1, "enable.idempotence": False})
-            for _ in range(30):
-                producer.produce("t", bytes(500_000))
-            assert producer.flush(30) == 0
+        with paused_behind(successor, old):
             prefer(old, [successor.number, old.number, other.number], 1)
             time.sleep(2)
-        finally:
-            successor.resume()
         eventually(lambda: leaders(cluster) == [successor.number])
+
+
+def test_a_follower_that_misses_a_leader_and_leads_next_has_every_record(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    first, (second, third) = cluster.leader(), cluster.followers()
+    cluster.create("t", [[first.number, second.number, third.number]])
+    with losing_nothing(cluster), paused_behind(third, first):
+        prefer(first, [second.number, first.number, third.number], 1)
+        time.sleep(2.2)
+        prefer(first, [third.number, first.number, second.number], 1)
+
+
+def test_a_leader_that_is_moved_away_and_added_again_still_hands_over(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    old, successor = cluster.leader(), cluster.followers()[0]
+    cluster.create("t", [[old.number, successor.number]], {"min.insync.replicas": "1"})
+    with losing_nothing(cluster), paused_behind(successor, old):
+        for order in [successor.number], [successor.number, old.number]:
+            prefer(old, order, 1)
+            time.sleep(0.3)
+
+
+def test_a_leader_that_stops_without_a_controller_lets_its_follower_catch_up(new_cluster):
+    cluster = new_cluster(1, STEADY_ROLES | {"broker.session.timeout.ms": 20000}).start()
+    old, successor = cluster.add(), cluster.add()
+    old.start(40), successor.start(40)
+    cluster.create("t", [[2, 3]], {"min.insync.replicas": "1"})
+    with losing_nothing(cluster):
+        stopping = threading.Thread(target=old.stop)
+        with paused_behind(cluster.servers[0], old):
+            with paused_behind(successor, old):
+                stopping.start()
+                time.sleep(2.5)
+            stopping.join()
+        old.start(40)
+
+
+def test_the_last_broker_to_stop_warns_of_records_that_only_it_has(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    cluster.create("t", [[1, 2]], {"min.insync.replicas": "2"})
+    first, last = cluster.servers[:2]
+    with losing_nothing(cluster):
+        first.stop()
+        time.sleep(2)
+        last.stop()
+        assert logged(last, "Start it first") and not logged(first, "Start it first")
+        last.start(40), first.start(40)
+
+
+def test_acks_0_writes_follow_a_leader_change(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    cluster.create("t", [[1, 2, 3]])
+    producer, sent = Producer(cluster.client_config({"acks": 0, "enable.idempotence": False})), []
+    for order in [1, 2, 3], [2, 1, 3], [1, 2, 3], [3, 2]:
+        prefer(cluster.servers[0], order, 1)
+        eventually(lambda first=order[0]: leaders(cluster) == [first] and cluster.values("t").get(0, []) == sent)
+        for _ in range(10):
+            sent.append(b"%d" % len(sent))
+            producer.produce("t", sent[-1])
+            assert producer.flush(30) == 0
+        eventually(lambda: cluster.values("t").get(0) == sent)
 
 
 def test_an_idle_partition_with_a_closed_log_changes_its_leader_at_once(new_cluster):

@@ -1,3 +1,4 @@
+import BrokerRuntime
 import Client
 import Messages
 import Partitions
@@ -16,6 +17,17 @@ struct ProduceForwarder {
         pending.remoteBatches = []
         let byLeader = Dictionary(grouping: admitted, by: \.leader)
         for leader in byLeader.keys.sorted() { send(byLeader[leader]!, of: pending, body, to: leader) }
+    }
+
+    /// Where a batch with acks=0 goes after a leader change. The only way to tell its producer is to close the
+    /// connection, which would lose every request on it. The producer's next metadata refresh ends the forwarding.
+    func newLeader(of topic: Topic, _ index: Int32, for pending: PendingProduce) -> BrokerID? {
+        guard pending.acks == 0, pending.connection.client.hasWrittenWithoutAcks,
+            pending.context.origin.kind == .client,
+            loop.broker.config.requestForwarding != .never,
+            case .to(let leader) = loop.routes.hop(toLeaderOf: topic.id, index)
+        else { return nil }
+        return leader
     }
 
     private func send(

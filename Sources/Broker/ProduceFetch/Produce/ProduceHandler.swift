@@ -294,6 +294,11 @@ package final class ProduceHandler: InPlaceHandler {
                 RemoteBatch(leader: leader, topic: topic, result: result, records: records))
         }
         func reject(_ code: ErrorCode, _ message: String?) {
+            if code == .notLeaderOrFollower, let leader = forwarder.newLeader(of: topic, index, for: pending)
+            {
+                return pending.remoteBatches.append(
+                    RemoteBatch(leader: leader, topic: topic, result: result, records: records))
+            }
             guard code == .notLeaderOrFollower, case .unreachable(let leader) = hop else {
                 return responder.reject(pending, result, code, message)
             }
@@ -316,6 +321,7 @@ package final class ProduceHandler: InPlaceHandler {
             (pausedPartition, staging.isPostponed) = (partition.key, true)
             return
         }
+        if pending.acks == 0 { pending.connection.client.hasWrittenWithoutAcks = true }
         switch disks.check(partition) {
         case .accept(let throttleMs): pending.throttleMs = max(pending.throttleMs, throttleMs)
         case .reject(let code, let message): return reject(code, message)

@@ -24,7 +24,7 @@ struct Handovers {
     private static let checkMs: Int64 = 2
     /// Lengthens the interval when very many partitions change their leaders.
     private static let partitionsPerMs: Int = 500
-    /// How long writes wait for followers other than the successor.
+    /// How long a handover waits for acks=all writes to commit.
     private static let followerWaitMs: Int64 = 1000
     /// A peer that advances in no partition for this long has failed. It exceeds the default session timeout, so that
     /// the controller usually decides first.
@@ -42,6 +42,8 @@ struct Handovers {
 
     var isRunning: Bool { !running.isEmpty }
     var nextWake: Instant? { running.isEmpty && starting.isEmpty ? nil : nextCheck }
+
+    func isRunning(for partition: Partition) -> Bool { running[partition.key] != nil }
 
     /// Begins or continues a handover, if `state` needs one. `takeEnded` returns it later.
     mutating func delays(_ state: PartitionState, of partition: Partition) -> Bool {
@@ -65,7 +67,7 @@ struct Handovers {
     /// Call after a replica has taken a role.
     mutating func roleChanged(of partition: Partition) {
         guard !partition.finishStart(force: false) else { return }
-        starting.append((partition, loop.now.adding(milliseconds: Self.followerWaitMs)))
+        starting.append((partition, loop.now.adding(milliseconds: Self.stallMs)))
         nextCheck = min(nextCheck, loop.now.adding(milliseconds: Self.checkMs))
     }
 
@@ -79,7 +81,8 @@ struct Handovers {
             }),
             levels.max >= MetadataVersion.nodeStates.rawValue
         else { return false }
-        return state.isr.contains(from) || !state.replicas.contains(from) || broker.isShuttingDown
+        return state.isr.contains(from) || !state.replicas.contains(from) || state.adding.contains(from)
+            || broker.isShuttingDown
     }
 
     /// The states that may now be applied.

@@ -166,7 +166,10 @@ package final class Reconciler: LoopService {
     ) {
         let (own, index) = (loop.nodeID, partition.id.partition)
         guard state.replicas.contains(own) else {
-            if !roles.awaitsHandover(to: state, of: partition) {
+            if mover.isReplacing(partition) {
+                // The handover needs the log.
+                mover.afterReplacement { [topics] in topics.markChanged(topic.id, partition: index) }
+            } else if !roles.awaitsHandover(to: state, of: partition) {
                 removeReassigned(partition, of: topic, state)
             }
             return

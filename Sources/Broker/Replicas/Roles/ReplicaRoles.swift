@@ -35,6 +35,8 @@ package final class ReplicaRoles: LoopService {
         loop.after(ms: BusyPartitions.retryMs) { [unowned self] in whenSettled(action) }
     }
 
+    func isHandingOver(_ partition: Partition) -> Bool { handovers.isRunning(for: partition) }
+
     /// For a replica that `state` removes. If so, the partition is reconciled again after the handover.
     func awaitsHandover(to state: PartitionState, of partition: Partition) -> Bool {
         handovers.delays(state, of: partition)

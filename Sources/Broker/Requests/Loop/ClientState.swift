@@ -26,6 +26,7 @@ package final class ClientState {
     /// Saves a lookup, because a producer usually stays with its topic.
     package var lastProduced: Topic?
     package var lastProducedVersion: UInt64 = 0
+    package var hasWrittenWithoutAcks: Bool = false
     package var hasForwardedWithoutAcks: Bool = false
     /// This broker opened the connection, to another broker.
     package let isOutbound: Bool

@@ -1,0 +1,49 @@
+import BrokerRuntime
+import HashTreeCollections
+import Metadata
+import Partitions
+import Vocabulary
+
+/// Moves leadership to other brokers while this one still responds, so that clients do not wait.
+///
+/// The controller may not respond in time. The broker then stops the writes itself and lets its followers catch up, so
+/// that the later election loses nothing.
+final class ControlledShutdown {
+    private static let followerWaitMs: Int64 = 2000
+    private static let checkMs: Int64 = 10
+
+    private unowned let loop: ControlEnvironment
+    private unowned let roles: ReplicaRoles
+
+    init(loop: ControlEnvironment, roles: ReplicaRoles) { (self.loop, self.roles) = (loop, roles) }
+
+    func begin(_ controller: ControllerClient, waitMs: Int64) {
+        let own: BrokerID = loop.nodeID
+        loop.broker.quorum.beginStopping()
+        // A follower reports too, or it could be elected while it exits.
+        guard loop.phase == .serving,
+            loop.image.partitions.contains(where: { $1.isr.count > 1 && $1.isr.contains(own) })
+        else { return awaitHandovers() }
+        controller.submitWithRetry(
+            .startBrokerShutdown(own, epoch: loop.brokerEpoch), completion: awaitHandovers)
+        loop.after(ms: waitMs) { [self] in awaitHandovers() }
+    }
+
+    private func awaitHandovers() {
+        if loop.broker.quorum.hasSuccessors { return }
+        loop.broker.quorum.successorsElected()
+        roles.whenSettled { [self] in
+            awaitFollowers(until: loop.now.adding(milliseconds: Self.followerWaitMs))
+        }
+    }
+
+    private func awaitFollowers(until deadline: Instant) {
+        var isCopied: Bool = true
+        // Internal topics are written with acks=all.
+        for partition in loop.schedule.partitions() where !TopicName.isInternal(partition.id.topic) {
+            if !partition.stopWrites() { isCopied = false }
+        }
+        if isCopied || loop.now >= deadline { return loop.broker.quorum.handedOver() }
+        loop.after(ms: Self.checkMs) { [self] in awaitFollowers(until: deadline) }
+    }
+}
