@@ -31,9 +31,14 @@ package struct ProducerLimit {
 
     /// Why a log with `count` producers cannot take another one.
     func refusal(count: Int, in partition: TopicPartition) -> String? {
+        let isCrowded: Bool = count > Self.crowdedCount
+        // A full table doubles, which must not take the room of the other logs.
+        let growth: Int = isCrowded && count >= capacity ? capacity * Self.bytesPerProducer : 0
+        let hasRoom: Bool =
+            account.map { $0.hasRoom(isNew: isCrowded) && $0.bytes + growth < $0.limit } ?? true
         // A coordinator has admitted its producers already, and reloads its state if an append fails.
         guard
-            count >= ProducerStates.countLimit || account?.hasRoom(isNew: count > Self.crowdedCount) == false,
+            count >= ProducerStates.countLimit || !hasRoom,
             !TopicName.isInternal(partition.topic)
         else { return nil }
         account?.noteRefusal()

@@ -10,6 +10,7 @@ import Vocabulary
 /// The share partitions of one data loop. All those of a group are on the same loop, so one fetch can wait for many.
 package final class SharePartitions: PartitionObserver {
     private static let checkIntervalMs: Int64 = 1000
+    private static let recentGroupsMax: Int = 1000
 
     private let loop: LoopEnvironment
     private let services: ShareServices
@@ -18,6 +19,8 @@ package final class SharePartitions: PartitionObserver {
         send(.expire(group: $0, $1, $2), about: $0)
     }
     private var groups: [ExactText: [TopicIDPartition: SharePartition]] = [:]
+    /// The first groups that were unloaded because memory is low. They do not count as new when their workers return.
+    private var recentGroups: Set<ExactText> = []
     /// Retired ones stay until the next check, because many can retire at once.
     private var byPartition: [ObjectIdentifier: [SharePartition]] = [:]
     /// Likewise, in the order of their creation.
@@ -64,7 +67,9 @@ package final class SharePartitions: PartitionObserver {
         case .abandon(let connection): calls[connection]?.abandon()
         case .disconnected(let group, let member, let session): end(session, of: member, in: group)
         case .expire(let group, let key, let range):
-            if case .success(let partition) = partition(key, of: group) { partition.expire(range) }
+            if case .success(let partition) = partition(key, of: group, isExpiry: true) {
+                partition.expire(range)
+            }
         }
     }
 
@@ -113,7 +118,9 @@ package final class SharePartitions: PartitionObserver {
         for partition in partitions(of: group) { partition.release(member, in: session) }
     }
 
-    private func partition(_ key: TopicIDPartition, of group: String) -> Result<SharePartition, ShareError> {
+    private func partition(_ key: TopicIDPartition, of group: String, isExpiry: Bool = false) -> Result<
+        SharePartition, ShareError
+    > {
         if let known = groups[group]?[key] {
             if known.scope.isLed { return .success(known) }
             known.retire(.notLeaderOrFollower)
@@ -121,7 +128,10 @@ package final class SharePartitions: PartitionObserver {
         guard let partition = loop.topology.topic(id: key.topic)?.partition(key.partition),
             let epoch = partition.epochLed
         else { return .failure(ShareError(.notLeaderOrFollower)) }
-        guard services.memory.hasRoom(isNew: groups[group] == nil) else {
+        guard
+            services.memory.hasRoom(
+                isNew: !isExpiry && groups[group] == nil && !recentGroups.contains(group.exact))
+        else {
             services.memory.noteRefusal()
             // Clients retry this error.
             return .failure(ShareError(.notLeaderOrFollower))
@@ -142,7 +152,12 @@ package final class SharePartitions: PartitionObserver {
     private func remove(_ retired: SharePartition) {
         let group: String = retired.scope.group
         groups[group]?[retired.scope.key] = nil
-        if groups[group]?.isEmpty == true { groups[group] = nil }
+        if groups[group]?.isEmpty == true {
+            groups[group] = nil
+            if services.memory.isLow, recentGroups.count < Self.recentGroupsMax {
+                recentGroups.insert(group.exact)
+            }
+        }
     }
 
     // MARK: - Events
@@ -160,6 +175,7 @@ package final class SharePartitions: PartitionObserver {
         isCheckScheduled = true
         loop.timers.schedule(at: loop.now.adding(milliseconds: Self.checkIntervalMs)) { [unowned self] in
             isCheckScheduled = false
+            if services.memory.bytes < services.memory.limit / 4 { recentGroups = [] }
             for partition in all where !partition.isRetired { partition.check() }
             if all.contains(where: \.isRetired) {
                 all = all.filter { !$0.isRetired }
