@@ -17,6 +17,8 @@ package final class BrokerConnection {
     package var transport: TransportSecurity = .plaintext
     /// The host closes a connection that is still unauthenticated when its listener's deadline has passed.
     package var awaitsAuthentication: Bool = false
+    /// It claims to be from a broker or an admin command.
+    package var mayUseReserve: Bool = false
     /// A Kafka client of a controller listener, which serves only admin APIs.
     package var isOnControllerListener: Bool = false
     package let output = OutputQueue()

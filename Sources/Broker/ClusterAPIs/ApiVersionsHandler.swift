@@ -43,6 +43,7 @@ struct ApiVersionsHandler: AnyBrokerHandler {
         let current = connection.client.origin
         if case .forwarded = current.proof { return true }
         let isPeer = request.clientSoftwareName == PeerConnections.softwareName
+        connection.mayUseReserve = isPeer || request.clientSoftwareName == PeerConnections.adminSoftwareName
         // Brokers neither replicate nor forward through a controller listener.
         if isPeer, connection.isOnControllerListener { return false }
         var (principal, address, proof) = (current.principal, current.address, current.proof)

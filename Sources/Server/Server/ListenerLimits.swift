@@ -16,10 +16,14 @@ struct ListenerLimits: Sendable {
     private let bytesEach: Int
     /// Applies unless `max.connections` is set.
     private let defaultMax: Int
+    /// A limit that nobody has set must not stop replication. Nil if the file descriptors leave no room.
+    private let reserve: ConnectionLimits?
 
     init(_ settings: BrokerSettings, _ budget: DescriptorBudget) {
         bytesEach = settings.tls.isEmpty ? 8 << 10 : 32 << 10
         defaultMax = settings.broker.memoryBudget[.connections] / bytesEach
+        let reserved: Int = min(256, budget.connectionsCeiling - defaultMax)
+        reserve = reserved > 0 ? ConnectionLimits(totalMax: reserved) : nil
         broker = ConnectionLimits(
             totalMax: settings.connectionsMax, perAddressMax: settings.connectionsPerAddressMax,
             overrides: settings.connectionsPerAddressOverrides, ceiling: budget.connectionsCeiling)
@@ -66,8 +70,10 @@ struct ListenerLimits: Sendable {
             overrides[canonicalAddress(item[..<colon].filter { $0 != "[" && $0 != "]" })] = Int(
                 item[item.index(after: colon)...])
         }
+        let isDefault: Bool = property(NetworkProperties.maxConnections.name) == nil
+        broker.reserve = isDefault ? reserve : nil
         broker.update(
-            totalMax: property(NetworkProperties.maxConnections.name) == nil
+            totalMax: isDefault
                 ? defaultMax : value(NetworkProperties.maxConnections),
             perAddressMax: value(NetworkProperties.maxConnectionsPerIP),
             overrides: overrides)

@@ -1,8 +1,12 @@
 """One budget limits a broker's memory, and a limit that refuses clients is reported."""
 
+from contextlib import ExitStack
+
+import pytest
 from Support.broker import eventually
 from Support.clients.flood import EstablishedClients, Flood, by_purpose
 from Support.cluster import metric
+from Support.formats.wire import Connection, batch
 
 BUDGET = 64 << 20
 
@@ -21,6 +25,21 @@ def test_full_limits_refuse_new_clients_only_and_appear_in_status(new_cluster):
     codes = [f"{purpose}_limit" for purpose in ("producers", "offsets", "group_members", "transactions", "connections")]
     eventually(lambda: all(map(cluster.tool("cluster", "status", "--json", code=None).__contains__, codes)))
     assert "raise memory.budget.bytes" in cluster.tool("cluster", "status", code=1)
+
+
+def test_brokers_and_admin_commands_connect_while_clients_fill_the_default_limit(new_cluster):
+    cluster = new_cluster(3, {"memory.budget.bytes": BUDGET}).start()
+    cluster.create("t", [[1, 2]], {"min.insync.replicas": "2"})
+    leader, follower = cluster.servers[:2]
+    follower.stop()
+    with ExitStack() as stack:
+        established = stack.enter_context(Connection(leader.address))
+        with pytest.raises((OSError, EOFError)):
+            for _ in range(1100):
+                stack.enter_context(Connection(leader.address)).produce("t", 0, batch([b"refused"]))
+        follower.start()
+        eventually(lambda: established.produce("t", 0, batch([b"replicated"]))[0] == 0, 30)
+        eventually(lambda: "connections_limit" in cluster.tool("cluster", "status", "--json", code=None), 30)
 
 
 def test_a_property_that_is_set_replaces_its_share(new_cluster):

@@ -117,9 +117,10 @@ extension LoopThread {
                 acceptor?.throttle.hold(descriptor, until: now.instant.adding(milliseconds: milliseconds))
                 continue
             }
-            if let refusal = admit(address, at: listener) {
-                acceptor?.refuse(refusal.property)
-                context.limits.noteRefusal()
+            let refusal: ConnectionLimits.Refusal? = admit(address, at: listener)
+            let reserved: OpenListener? = refusal == .total ? admitToReserve(address, at: listener) : nil
+            if let refusal, reserved == nil {
+                noteRefusal(refusal)
                 close(descriptor)
                 continue
             }
@@ -127,15 +128,42 @@ extension LoopThread {
             _ = nt_tune_connection(
                 descriptor, idleSeconds, settings.sendBufferBytes, settings.receiveBufferBytes)
             if let milliseconds = listener.deadPeerMs { _ = nt_notice_dead_peer(descriptor, milliseconds) }
-            let loop = id == .quorum ? id : LoopID(acceptor!.nextLoop(of: context.mailboxes.count))
+            let loop = id == .quorum || reserved != nil ? id : LoopID(acceptor!.nextLoop(of: context.mailboxes.count))
             if loop == id {
-                adopt(descriptor, listener: listener, peer: address, port: port)
+                adopt(descriptor, listener: reserved ?? listener, peer: address, port: port)
             } else {
                 context.watchdog.assign(socket: descriptor, to: loop)
                 context.mailboxes[loop.index].post(
                     .adopt(descriptor: descriptor, listener: listener, peer: address, port: port))
             }
         }
+    }
+
+    private func noteRefusal(_ refusal: ConnectionLimits.Refusal) {
+        acceptor?.refuse(refusal.property)
+        context.limits.noteRefusal()
+    }
+
+    /// The connection stays only if its first request shows a broker or an admin command.
+    private func admitToReserve(_ address: String, at listener: OpenListener) -> OpenListener? {
+        guard id != .quorum, let reserve = context.limits.reserve else { return nil }
+        var reserved: OpenListener = listener
+        (reserved.limits, reserved.greetingMs) = (reserve, 5000)
+        return admit(address, at: reserved) == nil ? reserved : nil
+    }
+
+    /// Call after the first request, if a greeting was expected.
+    /// - Returns: false if the connection was closed.
+    func greeted(by connection: SocketConnection, isLoggingIn: Bool) -> Bool {
+        guard let reserve = context.limits.reserve, connection.limits === reserve, !connection.broker.mayUseReserve else {
+            connection.greetBy = nil
+            return true
+        }
+        // A broker names its software after the login.
+        if isLoggingIn, connection.broker.usage.softwareName.isEmpty { return true }
+        noteRefusal(.total)
+        drop(connection)
+        return false
     }
 
     /// Quotas of addresses do not apply to the quorum's replicas, and no rate applies to ZooKeeper's clients.
@@ -162,7 +190,8 @@ extension LoopThread {
         let excess = context.limits.excess
         guard excess > 0, id != .quorum else { return }
         let share = (excess + context.mailboxes.count - 1) / context.mailboxes.count
-        let candidates = connections.all.filter { $0.limits?.isProtected == false }.sorted { $0.lastActive < $1.lastActive }
+        let reserve: ConnectionLimits? = context.limits.reserve
+        let candidates = connections.all.filter { $0.limits?.isProtected == false && $0.limits !== reserve }.sorted { $0.lastActive < $1.lastActive }
         var closed = 0
         for connection in candidates.prefix(share) where context.limits.excess > 0 {
             drop(connection)
@@ -177,6 +206,7 @@ extension LoopThread {
         let limits = limits(of: listener)
         guard let refusal = limits.admit(address) else { return nil }
         if listener.isForReplicas { return makeRoomForReplica(within: limits, refusal) ? limits.admit(address) : refusal }
+        guard listener.greetingMs != nil else { return refusal }
         let silent = connections.all.filter { $0.isEvictable && $0.limits === limits }
         let oldest = { (some: [SocketConnection]) in some.min { $0.acceptedAt! < $1.acceptedAt! } }
         guard let victim = oldest(silent.filter { $0.broker.peer == address }) ?? oldest(silent) else {

@@ -27,6 +27,7 @@ package final class ConnectionLimits: Sendable {
         var perAddressMax: Int
         var overrides: [String: Int]
         var total = 0
+        var reserve: ConnectionLimits?
         var refusals: Int = 0
         var byAddress: [String: Int] = [:]
     }
@@ -62,6 +63,11 @@ package final class ConnectionLimits: Sendable {
     func noteRefusal() { state.withLock { $0.refusals += 1 } }
     /// How many connections there are above the total.
     var excess: Int { state.withLock { max(0, $0.total - $0.totalMax) } }
+    /// For brokers and admin commands that connect while the total is reached.
+    package var reserve: ConnectionLimits? {
+        get { state.withLock { $0.reserve } }
+        set { state.withLock { $0.reserve = newValue } }
+    }
     var isProtected: Bool { share == .protected }
 
     /// Whether a connection that counts in `other` takes up a place under the limit that caused the refusal.

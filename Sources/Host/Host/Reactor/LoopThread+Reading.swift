@@ -93,9 +93,9 @@ extension LoopThread {
     /// Hands the bytes to the logic and keeps what it leaves.
     func process(_ connection: SocketConnection, _ bytes: UnsafeMutableRawBufferPointer) {
         if connection.mayBeKafkaClient, handOverIfKafkaClient(connection, bytes) { return }
-        let requestsBefore = connection.broker.requestCount
+        let (requestsBefore, isLoggingIn) = (connection.broker.requestCount, connection.broker.awaitsAuthentication)
         let consumed = logic.received(connection.broker, bytes, now: now)
-        if consumed > 0 { connection.greetBy = nil }
+        if consumed > 0, connection.greetBy != nil, !greeted(by: connection, isLoggingIn: isLoggingIn) { return }
         if connection.broker.hasRequestElsewhere { connection.charge.forwardedBytes = consumed }
         // What a large request wants written need not wait for the next one to be read.
         if consumed > FrameBuffer.sharedFrameMax { runEffects() }
