@@ -90,7 +90,9 @@ struct CompactionPlanner {
         if segment === segments.active, !segment.isReopened { return openMs }
         do throws(DiskError) { try segment.loadFirstTimestamp(segments.disk) } catch { throw .disk(error) }
         let first = segment.firstTimestamp ?? -1
-        if first < 0 || first > segment.createdAt.milliseconds { return segment.isReopened ? .max : openMs }
+        if first < 0 || first > segment.createdAt.milliseconds {
+            return segment.isReopened && !segment.isDated ? .max : openMs
+        }
         return now.milliseconds.subtracting(first)
     }
 

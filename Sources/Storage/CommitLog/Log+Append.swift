@@ -286,7 +286,7 @@ extension Log {
         guard active.size > 0, let time = sequencer.producers.times.time(of: active.baseOffset.value) else {
             return
         }
-        active.createdAt = min(active.createdAt, time)
+        if time < active.createdAt { (active.createdAt, active.isDated) = (time, true) }
     }
 
     /// Rolls if the active segment has been open for `segment.ms` by the broker's clock.

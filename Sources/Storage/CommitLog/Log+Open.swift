@@ -93,6 +93,7 @@ extension Log {
                 if log.recoveryPoint <= log.startOffset { try disk.rewrite(file) }
             }
             log.dateActiveSegment()
+            if !log.sequencer.producers.isEmpty { log.sequencer.openedAt = now }
             log.publish()
             log.markRecovered()
             return (log, recovery.report)

@@ -12,7 +12,10 @@ extension Log {
         let before = (first: segments[0].log, count: segmentCount)
         defer { if (segments[0].log, segmentCount) != before { advanceStart(to: segments[0].baseOffset) } }
         do throws(DiskError) {
-            do throws(DiskError) { try indexes.rebuildCorrupt() } catch {
+            do throws(DiskError) {
+                try indexes.rebuildCorrupt()
+                try dateIdleProducers()
+            } catch {
                 guard error.isResourceShortage else { throw error }
             }
             var deleted = try delete(first: retention.count(below: startOffset), .logStart, now: now)
@@ -94,9 +97,7 @@ extension Log {
     package func nextRetention(now: Timestamp) -> Timestamp? {
         let roll =
             active.size > 0 ? active.createdAt.milliseconds.adding(active.rollAfterMs(config)).adding(1) : nil
-        let expiry =
-            sequencer.producers.isEmpty
-            ? nil : sequencer.producers.idleSince.adding(sequencer.producerExpirationMs(config)).adding(1)
+        let expiry = sequencer.nextProducerExpiry(config, now: now)
         return [roll, expiry, retention.nextDeletion(now: now)].compactMap { $0 }.min().map {
             Timestamp(milliseconds: $0)
         }
@@ -107,6 +108,15 @@ extension Log {
     package func expireProducers(now: Timestamp) {
         sequencer.expireProducers(config, now: now)
         publishAppendTimes()
+    }
+
+    /// Without appends, a log would keep the snapshot of an earlier release, and every restart would renew its producers.
+    private func dateIdleProducers() throws(DiskError) {
+        guard config.storesProgress, sequencer.producers.times.end == 0, recoveryPoint == endOffset,
+            let loaded = sequencer.producers.states.values.lazy.map(\.touchedAt).max()
+        else { return }
+        sequencer.dateBatches(at: Timestamp(milliseconds: loaded))
+        try snapshots.addTimes(of: sequencer.producers, at: endOffset, in: store)
     }
 
     /// Whether the number of producers has shortened `producer.id.expiration.ms` since the last call.

@@ -169,13 +169,17 @@ extension Log {
         }
     }
 
-    /// For an exact copy of `original`, which also knows the producers of the batches that have left its disk.
+    /// For an exact copy of `original`, which knows the latest append times, and the producers of evicted batches.
     package func takeProducers(of original: Log) throws(DiskError) {
-        guard original.config.isTiered, !original.sequencer.producers.isEmpty else { return }
+        guard endOffset > 0 else { return }
         sequencer.restore(original.sequencer.producers, lastAborted: sequencer.lastAborted)
-        try snapshots.remove(in: store) { _ in true }
-        try snapshots.preserve(
-            sequencer.producers, before: segments[0].baseOffset, withTimes: config.storesProgress, in: store)
+        let first: Offset = original.config.isTiered ? 0 : endOffset
+        try snapshots.remove(in: store) { $0 >= first }
+        if original.config.isTiered {
+            try snapshots.preserve(
+                sequencer.producers, before: segments[0].baseOffset, withTimes: config.storesProgress,
+                in: store)
+        }
         try writeSnapshot()
         publish()
     }

@@ -212,6 +212,9 @@ struct ProducerStates: Equatable, Sendable {
         return change
     }
 
+    /// The first batch that any producer remembers. A snapshot lacks the position of a marker, so that may be anywhere.
+    var firstOffset: Int64? { states.values.lazy.map { $0.batchCount > 0 ? $0[0].firstOffset : 0 }.min() }
+
     /// Where the open transactions began, rising.
     var openTransactions: [Int64] { states.values.map(\.currentTransactionStart).filter { $0 >= 0 }.sorted() }
 

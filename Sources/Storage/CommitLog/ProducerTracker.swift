@@ -54,9 +54,7 @@ package struct ProducerTracker: Equatable, Sendable {
     /// What the remaining producers show of the ages of the batches.
     package var appendTimes: AppendTimes {
         let writers = states.states.values.filter { $0.batchCount > 0 }
-        // The position of a producer's last marker is not stored, so it may be anywhere.
-        let firstKept = writers.count < states.states.count ? 0 : writers.map { $0[0].firstOffset }.min()
-        var (times, newest) = (AppendTimes(expiredBelow: firstKept ?? offset.value), Int64(0))
+        var (times, newest) = (AppendTimes(expiredBelow: states.firstOffset ?? offset.value), Int64(0))
         for (last, time) in writers.map({ ($0[$0.batchCount - 1].lastOffset, $0.touchedAt) }).sorted(by: <) {
             newest = max(newest, time)
             times.append(upTo: last + 1, at: Timestamp(milliseconds: newest))

@@ -29,6 +29,8 @@ final class Segment {
     var createdAt: Timestamp
     /// It held batches before `createdAt`.
     let isReopened: Bool
+    /// `createdAt` is the stored time of its first append.
+    var isDated: Bool = false
     /// Blocks are set aside up to here; beyond `size` they must be given back.
     var reservedUpTo: Int64 = 0 { didSet { if reservedUpTo == 0 { grant = nil } } }
     var grant: ReservedSpace.Grant?

@@ -26,6 +26,8 @@ struct Sequencer {
     private(set) var lastAborted: Int64 = -1
     /// Set while batches are copied from another log.
     var sourceTimes: AppendTimes?
+    /// When the producers were loaded at the broker's start.
+    var openedAt: Timestamp?
     private var epochsChangedFrom: Offset?
     private var transactions: UnstableTransactions = UnstableTransactions()
     /// Since the last `takeTransactionUpdate`. Nil if the state was replaced.
@@ -78,7 +80,8 @@ struct Sequencer {
         guard item.header.producerID >= 0 else { return nil }
         let verdict = producers.check(
             item.header, item.transaction, isBehindRefused: item.isBehindRefused,
-            expiredAt: now.milliseconds.subtracting(config.producerIDExpirationMs), partition: partition,
+            expiredAt: now.milliseconds.subtracting(
+                min(config.producerIDExpirationMs, ProducerStates.repetitionsEndMs)), partition: partition,
             limit: limit)
         return switch verdict {
         case .accepted: nil
@@ -186,7 +189,26 @@ struct Sequencer {
             limit.expiresEarly(count: producers.states.count) ? ProducerStates.repetitionsEndMs : .max)
     }
 
+    mutating func dateBatches(at time: Timestamp) { producers.times.append(upTo: endOffset.value, at: time) }
+
+    /// A retry may have waited for the broker to start, after a long outage or with a clock that was wrong.
+    private func graceEnd(_ config: LogConfig, now: Timestamp) -> Int64 {
+        let graceMs: Int64 = min(ProducerStates.repetitionsEndMs, producerExpirationMs(config) / 100)
+        // The clock may have been set back since.
+        guard let opened = openedAt?.milliseconds, opened <= now.milliseconds.adding(graceMs) else {
+            return .min
+        }
+        return opened.adding(graceMs)
+    }
+
+    func nextProducerExpiry(_ config: LogConfig, now: Timestamp) -> Int64? {
+        if producers.isEmpty { return nil }
+        return max(
+            graceEnd(config, now: now), producers.idleSince.adding(producerExpirationMs(config)).adding(1))
+    }
+
     mutating func expireProducers(_ config: LogConfig, now: Timestamp) {
+        guard now.milliseconds >= graceEnd(config, now: now) else { return }
         _ = producers.expire(now: now, limit: producerExpirationMs(config))
         chargeMemory()
     }
@@ -198,6 +220,7 @@ struct Sequencer {
 
     /// Restores what the files of a closed log lack, or hold without a checksum.
     mutating func reopened(_ summary: LogSummary) {
+        openedAt = nil
         setEpochs(summary.epochs, changedFrom: startOffset)
         producers.reopened(with: summary.producers, endOffset: endOffset)
         chargeMemory()

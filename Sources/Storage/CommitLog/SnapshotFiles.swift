@@ -19,6 +19,14 @@ struct SnapshotFiles {
         store.syncs.directoryChanged()
     }
 
+    /// Replaces the last snapshot with one that has append times, if it is at `offset`.
+    func addTimes(of producers: ProducerStates, at offset: Offset, in store: SegmentStore) throws(DiskError) {
+        guard offsets.last == offset else { return }
+        try store.disk.replaceWhole(
+            path(offset, store), ProducerSnapshot.encode(producers, withTimes: true),
+            directory: store.directory)
+    }
+
     /// For recovery: the write-back of the snapshots after the recovery point may have failed.
     func rewrite(after recoveryPoint: Offset, in store: SegmentStore) throws(DiskError) {
         for offset in offsets where offset > recoveryPoint {

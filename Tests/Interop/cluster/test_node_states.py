@@ -182,13 +182,12 @@ def test_a_leader_that_is_moved_away_and_added_again_still_hands_over(new_cluste
 
 
 def test_a_leader_that_stops_without_a_controller_lets_its_follower_catch_up(new_cluster):
-    cluster = new_cluster(1, STEADY_ROLES | {"broker.session.timeout.ms": 20000}).start()
-    old, successor = cluster.add(), cluster.add()
-    old.start(40), successor.start(40)
-    cluster.create("t", [[2, 3]], {"min.insync.replicas": "1"})
+    cluster = new_cluster(3, STEADY_ROLES | {"broker.session.timeout.ms": 20000}).start()
+    controller, (old, successor) = cluster.leader(), cluster.followers()
+    cluster.create("t", [[old.number, successor.number]], {"min.insync.replicas": "1"})
     with losing_nothing(cluster):
         stopping = threading.Thread(target=old.stop)
-        with paused_behind(cluster.servers[0], old):
+        with paused_behind(controller, old):
             with paused_behind(successor, old):
                 stopping.start()
                 time.sleep(2.5)

@@ -3,6 +3,7 @@
 from contextlib import ExitStack
 
 import pytest
+
 from Support.broker import eventually
 from Support.clients.flood import EstablishedClients, Flood, by_purpose
 from Support.cluster import metric

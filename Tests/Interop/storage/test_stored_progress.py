@@ -1,6 +1,9 @@
 """A restart or a move resets no age, and repeats no finished work."""
 
+import time
+
 from Support.broker import eventually
+from Support.clients.librdkafka import Producer
 from Support.cluster import logged
 from Support.formats.share_wire import Topic, call
 from Support.formats.wire import Connection, batch
@@ -27,6 +30,19 @@ def test_a_moved_partition_knows_its_active_producers_and_no_expired_one(new_clu
     assert producers(new, topic) == {2}
     with Connection(new.address) as connection:
         assert connection.produce(topic.name, 0, active) == (0, 1)
+
+
+def test_a_restart_does_not_roll_a_young_segment_of_a_producer_whose_clock_is_ahead(new_cluster):
+    cluster = new_cluster(1, {"log.retention.check.interval.ms": 100, "log.cleaner.backoff.ms": 100}).start()
+    server = cluster.servers[0]
+    cluster.create("c", [[1]], {"cleanup.policy": "compact"})
+    producer = Producer(cluster.client_config({}))
+    producer.produce("c", b"value", b"key", timestamp=int(time.time() + 1) * 1000 + 1000)
+    assert producer.flush(30) == 0
+    server.stop()
+    server.start()
+    time.sleep(4)
+    assert len(list(server.partition_directory("c").glob("*.log"))) == 1
 
 
 def test_the_corruption_scan_continues_after_a_restart(new_cluster):

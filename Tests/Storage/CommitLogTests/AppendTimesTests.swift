@@ -83,6 +83,7 @@ struct AppendTimesTests {
         let replica = try makeReplica()
         try write(1, to: replica.log, atHour: 1000)
         try replica.restart(at: hours(hour))
+        #expect(producers(of: replica.log, atHour: hour) == [1])
         #expect(producers(of: replica.log, atHour: 1023) == [1])
         #expect(producers(of: replica.log, atHour: 1024) == [])
     }
@@ -98,6 +99,24 @@ struct AppendTimesTests {
         #expect(try write(2, 0, to: log, atHour: 40) == [.duplicate(base: 2, timestamp: 0)])
         #expect(producers(of: log, atHour: 43) == [2, 9])
         #expect(producers(of: log, atHour: 44) == [9])
+    }
+
+    @Test
+    func `a log of an earlier release revives no producer in a copy, and renews its producers only once`()
+        throws
+    {
+        let replica = try makeReplica()
+        replica.log.config.storesProgress = false
+        try write(1, to: replica.log, atHour: 1)
+        try write(2, to: replica.log, atHour: 30)
+        #expect(producers(of: replica.log, atHour: 30) == [2])
+        try replica.restart(at: hours(31))
+        #expect(producers(of: try copy(replica.log, atHour: 31)) == [2])
+        replica.log.config.storesProgress = true
+        _ = try replica.log.applyRetention(now: hours(31), highWatermark: 0)
+        try replica.restart(at: hours(50))
+        #expect(producers(of: replica.log, atHour: 54) == [2])
+        #expect(producers(of: replica.log, atHour: 55) == [])
     }
 
     @Test func `a truncation revives no producer, and new batches inherit no age`() throws {

@@ -7,11 +7,11 @@ import Vocabulary
 struct ProducerLimitTests {
     private let account = MemoryAccount(limit: 100_000)
 
-    private func makeLog(_ topic: String) throws -> Log {
+    private func makeLog(_ topic: String, in other: MemoryAccount? = nil) throws -> Log {
         let disk = SimulatedDisk()
         var warnings: [String] = []
         return try Log.create(
-            disk: disk, checkpoints: try Checkpoints.load(disk, &warnings, producerMemory: account),
+            disk: disk, checkpoints: try Checkpoints.load(disk, &warnings, producerMemory: other ?? account),
             topicPartition: TopicPartition(topic: topic, partition: 0), topicID: topicID, config: LogConfig(),
             now: 0)
     }
@@ -35,6 +35,15 @@ struct ProducerLimitTests {
         for log in [crowded, other] { log.expireProducers(now: 600_000) }
         #expect(crowded.producerCount == 0 && other.producerCount == 1)
         #expect(try isAccepted(2001, by: crowded))
+    }
+
+    @Test(arguments: stride(from: 100_000, to: 200_000, by: 10_000).map { $0 })
+    func `the growth of a crowded table leaves room for another log`(limit: Int) throws {
+        let account = MemoryAccount(limit: limit)
+        let (crowded, other) = (try makeLog("crowded", in: account), try makeLog("other", in: account))
+        for id in Int64(0)..<1000 { _ = try isAccepted(id, by: crowded) }
+        #expect(try isAccepted(0, by: other) && account.isLow)
+        #expect(try !isAccepted(1000, by: crowded))
     }
 
     @Test func `a coordinator's log refuses nothing, and a deleted log counts for nothing`() throws {

@@ -80,7 +80,8 @@ class Flood(ExitStack):
         parts = [{"partitionIndex": index} for index in self._narrow.partitions]
         create = {"groupId": PLACEHOLDER, "topics": [{"topicName": self._narrow.name, "partitions": parts}]}
         member = {"groupId": PLACEHOLDER, "memberId": "worker"}
-        fetch = member | {"maxRecords": 1, "batchSize": 1, "topics": [{"topicId": self._narrow.id, "partitions": parts}]}
+        topics = [{"topicId": self._narrow.id, "partitions": parts}]
+        fetch = member | {"maxRecords": 1, "batchSize": 1, "topics": topics}
         created = self._each("q", numbers, ("AlterShareGroupOffsets", 0, create))
         accepted = [number for number, response in zip(numbers, created, strict=True) if not response["errorCode"]]
         self._each("q", accepted, ("ShareFetch", 1, fetch), ("ShareAcknowledge", 1, member | {"shareSessionEpoch": -1}))

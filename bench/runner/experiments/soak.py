@@ -186,7 +186,8 @@ def add_slopes(run: Run, history: dict[float, list[Figures]]) -> None:
         for name in samples[0]:
             values = [each[name] for each in samples]
             slope = statistics.linear_regression(times, values).slope * 3600
-            run.table.add(name, {"start": start[name], "halfway": values[0], "end": values[-1], "growth per hour": slope})
+            row = {"start": start[name], "halfway": values[0], "end": values[-1], "growth per hour": slope}
+            run.table.add(name, row)
 
 
 @experiment(120, {"minutes": 0.005}, churn=PAUSES)
