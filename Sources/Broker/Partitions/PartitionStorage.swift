@@ -149,6 +149,7 @@ package struct PartitionStorage {
                 now: scope.time, highWatermark: scope.appliesPolicy ? highWatermark : log.startOffset,
                 expiryEnd: scope.expiryEnd)
             log.expireProducers(now: scope.time)
+            try log.refreshIdleSnapshot()
             _ = try log.removeDeletedFiles(now: now, isUrgent: partition.disk.standing == .full)
             return (
                 deleted, log.startOffset,

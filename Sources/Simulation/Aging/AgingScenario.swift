@@ -39,9 +39,10 @@ final class AgingScenario {
             for step in 0..<AgingOptions.dayMs / AgingOptions.stepMs where world.failure == nil {
                 jobs.runProducer()
                 if step == 1 { move() }
+                // Not after the restarts, because no producer expires in a broker's first minutes.
+                expiry.checkProducers()
                 if step == 3, day.isMultiple(of: options.restartDays) { restartAll() }
                 jobs.retryLate()
-                expiry.checkProducers()
                 skipToNextStep()
             }
             CommandSession.require("a topic can be deleted", in: cluster) {

@@ -12,10 +12,7 @@ extension Log {
         let before = (first: segments[0].log, count: segmentCount)
         defer { if (segments[0].log, segmentCount) != before { advanceStart(to: segments[0].baseOffset) } }
         do throws(DiskError) {
-            do throws(DiskError) {
-                try indexes.rebuildCorrupt()
-                try dateIdleProducers()
-            } catch {
+            do throws(DiskError) { try indexes.rebuildCorrupt() } catch {
                 guard error.isResourceShortage else { throw error }
             }
             var deleted = try delete(first: retention.count(below: startOffset), .logStart, now: now)
@@ -110,13 +107,22 @@ extension Log {
         publishAppendTimes()
     }
 
-    /// Without appends, a log would keep the snapshot of an earlier release, and every restart would renew its producers.
-    private func dateIdleProducers() throws(DiskError) {
-        guard config.storesProgress, sequencer.producers.times.end == 0, recoveryPoint == endOffset,
+    /// Without appends, a log would keep its last snapshot. Every start would load the producers that have expired since,
+    /// and renew those of a snapshot without append times.
+    package func refreshIdleSnapshot() throws(LogError) {
+        guard recoveryPoint == endOffset, snapshots.offsets.last == endOffset else { return }
+        if config.storesProgress, sequencer.producers.times.end == 0,
             let loaded = sequencer.producers.states.values.lazy.map(\.touchedAt).max()
-        else { return }
-        sequencer.dateBatches(at: Timestamp(milliseconds: loaded))
-        try snapshots.addTimes(of: sequencer.producers, at: endOffset, in: store)
+        {
+            sequencer.dateBatches(at: Timestamp(milliseconds: loaded))
+        } else if producerCount * 4 >= snapshots.lastProducerCount * 3 {
+            return
+        }
+        do {
+            try snapshots.replaceLast(with: sequencer.producers, withTimes: config.storesProgress, in: store)
+        } catch {
+            guard error.isResourceShortage else { throw .disk(error) }
+        }
     }
 
     /// Whether the number of producers has shortened `producer.id.expiration.ms` since the last call.

@@ -5,6 +5,8 @@ import Vocabulary
 struct SnapshotFiles {
     /// Ascending.
     private(set) var offsets: [Offset] = []
+    /// In the snapshot that was last written or loaded.
+    var lastProducerCount: Int = 0
 
     mutating func write(
         _ producers: ProducerStates, at offset: Offset, withTimes: Bool, in store: SegmentStore
@@ -15,16 +17,19 @@ struct SnapshotFiles {
         let file = try store.disk.writeWhole(
             path(offset, store), ProducerSnapshot.encode(producers, withTimes: withTimes))
         offsets.append(offset)
+        lastProducerCount = producers.states.count
         store.syncs.add(file, closing: true)
         store.syncs.directoryChanged()
     }
 
-    /// Replaces the last snapshot with one that has append times, if it is at `offset`.
-    func addTimes(of producers: ProducerStates, at offset: Offset, in store: SegmentStore) throws(DiskError) {
-        guard offsets.last == offset else { return }
+    mutating func replaceLast(with producers: ProducerStates, withTimes: Bool, in store: SegmentStore)
+        throws(DiskError)
+    {
+        guard let offset = offsets.last else { return }
         try store.disk.replaceWhole(
-            path(offset, store), ProducerSnapshot.encode(producers, withTimes: true),
+            path(offset, store), ProducerSnapshot.encode(producers, withTimes: withTimes),
             directory: store.directory)
+        lastProducerCount = producers.states.count
     }
 
     /// For recovery: the write-back of the snapshots after the recovery point may have failed.

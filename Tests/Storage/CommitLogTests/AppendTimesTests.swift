@@ -113,10 +113,21 @@ struct AppendTimesTests {
         try replica.restart(at: hours(31))
         #expect(producers(of: try copy(replica.log, atHour: 31)) == [2])
         replica.log.config.storesProgress = true
-        _ = try replica.log.applyRetention(now: hours(31), highWatermark: 0)
+        try replica.log.refreshIdleSnapshot()
         try replica.restart(at: hours(50))
         #expect(producers(of: replica.log, atHour: 54) == [2])
         #expect(producers(of: replica.log, atHour: 55) == [])
+    }
+
+    @Test func `a start does not load the producers that expired after the last append`() throws {
+        let replica = try makeReplica()
+        try write(1, to: replica.log, atHour: 1)
+        try write(2, to: replica.log, atHour: 10)
+        try replica.log.makeDurable()
+        #expect(producers(of: replica.log, atHour: 30) == [2])
+        try replica.log.refreshIdleSnapshot()
+        try replica.restart(at: hours(30))
+        #expect(replica.log.producerCount == 1)
     }
 
     @Test func `a truncation revives no producer, and new batches inherit no age`() throws {
