@@ -123,11 +123,19 @@ extension Log {
     /// For a log that is an exact copy of `original`.
     package func takeRemovals(of original: Log) throws(DiskError) {
         try setRemovals(original.compaction.removals, stores: original.compaction.areRemovalsStored)
-        // The copy's segments end at other offsets, and the active one cannot be clean.
-        var progress = original.compaction.progress
-        progress.cleanOffset = min(progress.cleanOffset, active.baseOffset)
-        progress.pending.removeAll { [end = progress.cleanOffset] in $0.end > end }
-        try setProgress(progress)
+    }
+
+    /// For an exact copy of `original`, whose segments end at other offsets and were created at other times.
+    package func takeProgress(of original: Log, now: Timestamp) throws(DiskError) {
+        // The active segment cannot be clean.
+        if active.size > 0, original.compaction.progress.cleanOffset > active.baseOffset {
+            try prepareActive()
+            try roll(now: now)
+            publish()
+        }
+        try setProgress(original.compaction.progress)
+        for segment in segments { segment.createdAt = now }
+        dateActiveSegment()
     }
 
     private func setRemovals(_ history: RemovalHistory, stores: Bool) throws(DiskError) {

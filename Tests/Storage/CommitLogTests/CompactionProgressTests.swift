@@ -27,6 +27,16 @@ struct CompactionProgressTests {
         #expect(try replica.contents() == ["a=1"])
     }
 
+    @Test func `a copy on another disk rests until the tombstone is due`() throws {
+        let copy = try CompactedReplica()
+        try copy.fetch(from: replica)
+        try copy.log.takeProgress(of: replica.log, now: 20)
+        #expect(copy.log.segments.allSatisfy { $0.createdAt == 20 }, "min.compaction.lag.ms relies on it")
+        #expect(try !copy.compact(at: 1009))
+        #expect(try copy.compact(at: 1010))
+        #expect(try copy.contents() == ["a=1"])
+    }
+
     @Test func `a corrupt file costs one round`() throws {
         replica.disk.corrupt(path, at: 1)
         try replica.restart(at: 20)

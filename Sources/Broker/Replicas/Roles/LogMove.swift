@@ -46,7 +46,7 @@ final class LogMove: Work, @unchecked Sendable {
     private let directory: LogDirectory
     private let config: LogConfig
     private let rate: ByteRate
-    private let now: Timestamp
+    private var now: Timestamp
     /// Of the old log when the copy began: what was copied may have been cut since.
     /// The highest start offset that the original has had.
     private var sourceStart: Offset = 0
@@ -84,8 +84,8 @@ final class LogMove: Work, @unchecked Sendable {
     func abandon() { isAbandoned.withLock { $0 = true } }
 
     /// Nobody writes to the partition any more.
-    func finish(_ released: Partition.Released) {
-        self.released = released
+    func finish(_ released: Partition.Released, now: Timestamp) {
+        (self.released, self.now) = (released, now)
         phase = .finishing
     }
 
@@ -209,6 +209,7 @@ final class LogMove: Work, @unchecked Sendable {
         if let original = released?.log {
             try log.takeRemovals(of: original)
             try log.takeProducers(of: original)
+            try log.takeProgress(of: original, now: now)
         }
         try sync(log)
         let marks = LogMarks(recoveryPoint: log.recoveryPoint, highWatermark: 0)

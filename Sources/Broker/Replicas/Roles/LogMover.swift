@@ -252,7 +252,7 @@ package final class LogMover: LoopService {
         }
         loop.wake(released.wake, for: partition)
         leaderChanges.followedLeaderChanged(of: partition)
-        move.finish(released)
+        move.finish(released, now: loop.turn.now.timestamp)
         run(move)
         loop.after(ms: Self.offlineMaxMs) { [unowned self] in if move === current { leaveISR(move) } }
     }
