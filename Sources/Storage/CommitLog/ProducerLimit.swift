@@ -6,6 +6,8 @@ package import Vocabulary
 /// producer could duplicate its retry. Both affect the crowded logs first. A follower holds whatever its leader accepts.
 package struct ProducerLimit {
     private static let crowdedCount: Int = 100
+    /// Every log may have so many, however full the others are.
+    private static let guaranteedCount: Int = 6
     /// A dictionary is at most three quarters full.
     private static let bytesPerProducer: Int = MemoryLayout<(Int64, ProducerState)>.stride * 4 / 3
 
@@ -18,7 +20,7 @@ package struct ProducerLimit {
     package static func expiresEarly(count: Int, _ account: MemoryAccount?) -> Bool {
         count > ProducerStates.countMax
             || (count > crowdedCount
-                ? account?.isLow == true : count > 0 && account?.hasRoom(isNew: true) == false)
+                ? account?.isLow == true : count >= guaranteedCount && account?.hasRoom(isNew: true) == false)
     }
 
     func expiresEarly(count: Int) -> Bool { Self.expiresEarly(count: count, account) }
@@ -38,7 +40,7 @@ package struct ProducerLimit {
             account.map { $0.hasRoom(isNew: isCrowded) && $0.bytes + growth < $0.limit } ?? true
         // A coordinator has admitted its producers already, and reloads its state if an append fails.
         guard
-            count >= ProducerStates.countLimit || !hasRoom,
+            count >= ProducerStates.countLimit || !hasRoom && count >= Self.guaranteedCount,
             !TopicName.isInternal(partition.topic)
         else { return nil }
         account?.noteRefusal()

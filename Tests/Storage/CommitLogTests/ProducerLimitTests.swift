@@ -50,6 +50,8 @@ struct ProducerLimitTests {
         do {
             let log = try makeLog(TopicName.consumerOffsets)
             #expect(try (0..<500).allSatisfy { try isAccepted(Int64($0), by: log) })
+            let other = try makeLog("other")
+            #expect(try (0..<10).count { try isAccepted(Int64($0), by: other) } == 6)
             withExtendedLifetime(log) { #expect(account.bytes > account.limit) }
         }
         #expect(account.bytes == 0)

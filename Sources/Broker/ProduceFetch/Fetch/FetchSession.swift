@@ -85,9 +85,9 @@ struct FetchSessionCache {
         return remove(oldest.id)
     }
 
-    /// Frees slots for other loops, which cannot evict this loop's sessions.
+    /// Frees slots for other loops, which cannot evict this loop's sessions, and room for partitions.
     mutating func evictUnused(now: Instant) -> [FetchSession] {
-        guard slots.isFull else { return [] }
+        guard slots.isFull || partitionCount > partitionsMax / 2 else { return [] }
         let unused = sessions.values.filter { now - $0.lastUsed > Self.evictableAfterNanoseconds }
         return unused.map(\.id).sorted().compactMap { remove($0) }
     }

@@ -85,7 +85,11 @@ final class PendingShareCall {
         self.partitions = partitions
         for partition in partitions where isFetching { partition.enqueue(self) }
         isStarting = false
-        if recordCount > 0 || outcome.values.contains(where: { $0.fetchError != nil }) { isFetching = false }
+        // A client would retry a refusal for lack of memory in a tight loop.
+        let hasError: Bool = outcome.values.contains {
+            $0.fetchError != nil && $0.fetchError?.message != SharePartitions.noMemory.message
+        }
+        if recordCount > 0 || hasError { isFetching = false }
         if isFetching, let deadline = call.fetch?.deadline {
             if deadline <= loop.now { return hurry() }
             fetchTimer = loop.timers.schedule(at: deadline) { [self] in hurry() }

@@ -10,6 +10,9 @@ import Vocabulary
 /// The share partitions of one data loop. All those of a group are on the same loop, so one fetch can wait for many.
 package final class SharePartitions: PartitionObserver {
     private static let checkIntervalMs: Int64 = 1000
+    /// Clients retry this error.
+    static let noMemory: ShareError = ShareError(
+        .notLeaderOrFollower, "The broker has reached its memory limit for queues.")
     private static let recentGroupsMax: Int = 1000
 
     private let loop: LoopEnvironment
@@ -133,8 +136,7 @@ package final class SharePartitions: PartitionObserver {
                 isNew: !isExpiry && groups[group] == nil && !recentGroups.contains(group.exact))
         else {
             services.memory.noteRefusal()
-            // Clients retry this error.
-            return .failure(ShareError(.notLeaderOrFollower))
+            return .failure(Self.noMemory)
         }
         let scope = QueueScope(group: group, partition: partition, epoch: epoch)
         let created = SharePartition(scope, services) { [unowned self] in remove($0) }

@@ -145,7 +145,8 @@ package final class TransactionShard: CoordinatorMachine {
     func refusalForWantOfRoom(isNew: Bool) -> ErrorCode? {
         let limit = now.instant.adding(milliseconds: settings.expirationMs - Self.idleMinMs)
         for _ in 0..<Self.forgottenAtOnce {
-            if memory.total.hasRoom(isNew: isNew) { return nil }
+            // A failover can add the ids of another broker, and must not stop the established ones.
+            if isNew ? memory.total.hasRoom(isNew: true) : memory.total.bytes / 2 < memory.total.limit { return nil }
             guard let id = expiries.takeDue(at: limit) else {
                 hasRefusedForMemory = true
                 memory.total.noteRefusal()

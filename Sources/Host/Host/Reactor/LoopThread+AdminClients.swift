@@ -52,15 +52,19 @@ extension LoopThread {
     @_optimize(none)
     func adopt(_ client: AdminClientConnection) {
         if isFinishing { return _ = close(client.descriptor) }
-        if let refusal = context.limits.admit(client.peer) {
-            acceptor?.refuse(refusal.property)
-            close(client.descriptor)
-            return
+        var limits: ConnectionLimits = context.limits
+        if let refusal = limits.admit(client.peer) {
+            guard refusal == .total, let reserve = limits.reserve, reserve.admit(client.peer) == nil else {
+                acceptor?.refuse(refusal.property)
+                close(client.descriptor)
+                return
+            }
+            limits = reserve
         }
         let broker = logic.open(listener: client.listener, peer: client.peer, now: now)
         (broker.peerPort, broker.transport) = (client.peerPort, client.transport)
         let connection = insert(
-            client.descriptor, broker, limits: context.limits, memory: context.memory,
+            client.descriptor, broker, limits: limits, memory: context.memory,
             transport: .init(client.tls))
         connection.isNew = false
         if broker.awaitsAuthentication { authenticationDeadlines.add(connection.key, now: now.instant) }

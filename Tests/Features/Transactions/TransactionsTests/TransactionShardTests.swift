@@ -204,12 +204,13 @@ struct TransactionShardTests {
 
     @Test func `all ids of a broker together have a bound`() throws {
         let producer = try started()
-        fixture.others.add(256 << 20)
+        fixture.others.add(512 << 20)
         #expect(fixture.begin(id: "another") == .failure(.coordinatorNotAvailable))
         #expect(fixture.add(producer) == .coordinatorNotAvailable)
         #expect(fixture.shard.takeRefusedForMemory())
         fixture.others.add(-256 << 20)
-        #expect(fixture.add(producer) == ErrorCode.none)
+        #expect(fixture.add(producer) == ErrorCode.none, "a failover can exceed the limit")
+        fixture.others.add(-256 << 20)
         #expect(try started("another").epoch == 0)
         // Those that nobody has used for long make room.
         fixture.others.add(192 << 20)
