@@ -26,7 +26,13 @@ package struct MemoryBudget: Equatable, Sendable {
 
     package init(bytes: Int = 8 << 30) { self.bytes = bytes }
 
-    package subscript(purpose: Purpose) -> Int { bytes / purpose.divisor }
+    package subscript(purpose: Purpose) -> Int {
+        // A smaller cache would evict a fetch's blocks before it has read them.
+        max(bytes / purpose.divisor, purpose == .remoteCache ? 8 << 20 : 0)
+    }
+
+    /// Each of the allocator's arenas keeps freed buffers of its own, about 10 MiB after uploads or remote reads.
+    package var arenasMax: Int? { bytes < Self.ampleBytes / 2 ? max(2, bytes >> 27) : nil }
 
     /// A limit that has no share of its own, because only stalled clients or disks reach it.
     /// - Parameter copies: how many loops have that limit.

@@ -77,7 +77,11 @@ package final class LogMaintenance {
             ProducerLimit.expiresEarly(count: $0, memory)
         })
         for partition in crowded { loop.schedule.requestRetention(in: partition) }
-        if let first = crowded.first { warnOfEarlyExpiry(in: first) }
+        // After a start, the counts are not known yet.
+        guard let first = crowded.first else {
+            return producerSweep.due = loop.now.adding(milliseconds: 10_000)
+        }
+        warnOfEarlyExpiry(in: first)
     }
 
     private func warnOfEarlyExpiry(in partition: Partition) {

@@ -50,6 +50,7 @@ package final class Node: Sendable {
     ) throws(SettingsProblems) {
         let started = SystemClock.instant()
         let settings = try settings.resolvingMetadataDirectory()
+        if let count = settings.broker.memoryBudget.arenasMax { nt_limit_arenas(Int32(count)) }
         let budget = DescriptorBudget(connectionsMax: settings.connectionsMax, disks: settings.logDirs.count)
         let tls = try TLSMaterial.loadAll(settings, logger: logger)
         for warning in settings.warnings { logger.log(warning) }
