@@ -36,11 +36,6 @@ struct ProducerReplay {
                     // A snapshot does not list aborted transactions.
                     if offset > max(abortedFrom, segments[0].baseOffset) { continue }
                     (rebuilt.producers, start) = (states, offset)
-                    snapshots.lastProducerCount = states.states.count
-                    if states.times.end == 0 {
-                        // It has no append times, but the producers that it lacks had expired.
-                        rebuilt.producers.times.expireProducers(below: states.firstOffset ?? offset.value)
-                    }
                     break
                 }
                 rebuilt.corruptSnapshots += 1

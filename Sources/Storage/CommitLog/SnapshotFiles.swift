@@ -6,7 +6,7 @@ struct SnapshotFiles {
     /// Ascending.
     private(set) var offsets: [Offset] = []
     /// In the snapshot that was last written or loaded.
-    var lastProducerCount: Int = 0
+    private(set) var lastProducerCount: Int = 0
 
     mutating func write(
         _ producers: ProducerStates, at offset: Offset, withTimes: Bool, in store: SegmentStore
@@ -42,9 +42,18 @@ struct SnapshotFiles {
     }
 
     /// Nil if the snapshot is missing or corrupt.
-    func read(at offset: Offset, in store: SegmentStore, now: Timestamp) throws(DiskError) -> ProducerStates?
+    mutating func read(at offset: Offset, in store: SegmentStore, now: Timestamp) throws(DiskError)
+        -> ProducerStates?
     {
-        try store.disk.readWhole(path(offset, store)).flatMap { ProducerSnapshot.decode($0, now: now) }
+        guard let bytes = try store.disk.readWhole(path(offset, store)),
+            var producers = ProducerSnapshot.decode(bytes, now: now)
+        else { return nil }
+        lastProducerCount = producers.states.count
+        if producers.times.end == 0 {
+            // It has no append times, but the producers that it lacks had expired.
+            producers.times.expireProducers(below: producers.firstOffset ?? offset.value)
+        }
+        return producers
     }
 
     mutating func remove(in store: SegmentStore, where isObsolete: (Offset) -> Bool) throws(DiskError) {

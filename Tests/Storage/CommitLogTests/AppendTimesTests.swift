@@ -101,8 +101,10 @@ struct AppendTimesTests {
         #expect(producers(of: log, atHour: 44) == [9])
     }
 
-    @Test
-    func `a log of an earlier release revives no producer in a copy, and renews its producers only once`()
+    @Test(arguments: [true, false])
+    func `a log of an earlier release revives no producer in a copy, and renews its producers only once`(
+        clean: Bool
+    )
         throws
     {
         let replica = try makeReplica()
@@ -110,7 +112,7 @@ struct AppendTimesTests {
         try write(1, to: replica.log, atHour: 1)
         try write(2, to: replica.log, atHour: 30)
         #expect(producers(of: replica.log, atHour: 30) == [2])
-        try replica.restart(at: hours(31))
+        try replica.restart(at: hours(31), clean: clean)
         #expect(producers(of: try copy(replica.log, atHour: 31)) == [2])
         replica.log.config.storesProgress = true
         try replica.log.refreshIdleSnapshot()
