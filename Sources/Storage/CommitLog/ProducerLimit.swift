@@ -31,16 +31,19 @@ package struct ProducerLimit {
         share?.set(capacity * Self.bytesPerProducer)
     }
 
+    /// Only a full table needs more memory. It doubles, which must not take the room of the other logs.
+    private func hasRoom(count: Int) -> Bool {
+        guard let account, count >= max(capacity, Self.guaranteedCount) else { return true }
+        guard count > Self.crowdedCount else { return account.hasRoom(isNew: false) }
+        return account.hasRoom(isNew: true)
+            && account.bytes + capacity * Self.bytesPerProducer < account.limit
+    }
+
     /// Why a log with `count` producers cannot take another one.
     func refusal(count: Int, in partition: TopicPartition) -> String? {
-        let isCrowded: Bool = count > Self.crowdedCount
-        // A full table doubles, which must not take the room of the other logs.
-        let growth: Int = isCrowded && count >= capacity ? capacity * Self.bytesPerProducer : 0
-        let hasRoom: Bool =
-            account.map { $0.hasRoom(isNew: isCrowded) && $0.bytes + growth < $0.limit } ?? true
         // A coordinator has admitted its producers already, and reloads its state if an append fails.
         guard
-            count >= ProducerStates.countLimit || !hasRoom && count >= Self.guaranteedCount,
+            count >= ProducerStates.countLimit || !hasRoom(count: count),
             !TopicName.isInternal(partition.topic)
         else { return nil }
         account?.noteRefusal()
