@@ -275,6 +275,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running out of file descriptors."
           description: "Raise its open file limit, or find the clients that leak connections."
+      - alert: NeedletailLimitRefusesClients
+        expr: increase(broker_memory_refusals_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses clients at its limit for {{ $labels.purpose }}."
+          description: "Run 'needletail cluster status' for the remedy."
       - alert: NeedletailUpgradeNotFinalized
         expr: min by (cluster) (broker_metadata_version_max) > max by (cluster) (cluster_metadata_version > 0)
         for: 7d

@@ -527,6 +527,20 @@ tests:
             exp_annotations:
               summary: "a1 is running out of file descriptors."
               description: "Raise its open file limit, or find the clients that leak connections."
+  - name: NeedletailLimitRefusesClients fires, but not for an old refusal
+    interval: 1m
+    input_series:
+      - {series: 'broker_memory_refusals_total{job="needletail", cluster="a", instance="a1", purpose="offsets"}', values: 0 0 0 1x10}
+      - {series: 'broker_memory_refusals_total{job="needletail", cluster="b", instance="b1", purpose="offsets"}', values: 3x13}
+    alert_rule_test:
+      - {alertname: NeedletailLimitRefusesClients, eval_time: 2m, exp_alerts: []}
+      - alertname: NeedletailLimitRefusesClients
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: needletail, cluster: a, instance: a1, purpose: offsets}
+            exp_annotations:
+              summary: "a1 refuses clients at its limit for offsets."
+              description: "Run 'needletail cluster status' for the remedy."
   - name: NeedletailRemoteDataLost fires, but not for an old loss
     interval: 1m
     input_series:

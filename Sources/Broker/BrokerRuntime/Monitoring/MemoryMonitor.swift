@@ -27,7 +27,7 @@ package final class MemoryMonitor: Sendable {
             .producers, producers,
             (
                 "new producers",
-                "Reuse producers; their errors name the partitions. Idle ones expire within minutes. If all are needed, raise memory.budget.bytes, or add partitions."
+                "Reuse producers. Idle ones expire within minutes. If all are needed, raise memory.budget.bytes and restart the broker. A partition holds at most 200,000."
             ))
     }
 

@@ -194,7 +194,7 @@ package struct ConfigReport {
 
     private static func warning(_ line: LogLine) -> SettingsProblem {
         SettingsProblem(
-            place: "security",
+            place: line.message.hasPrefix("memory.") ? "memory" : "security",
             message: ([line.message] + line.fields.map { "\($0.key)=\($0.value)" }).joined(separator: " "))
     }
 }
