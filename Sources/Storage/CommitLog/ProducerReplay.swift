@@ -28,11 +28,12 @@ struct ProducerReplay {
     /// - Parameter abortedFrom: abort markers from this offset on are indexed again.
     func rebuild(from snapshots: inout SnapshotFiles, abortedFrom: Offset) throws(DiskError) -> Rebuilt {
         try truncateAbortedIndexes(to: abortedFrom)
-        var (rebuilt, start) = (Rebuilt(), segments[0].baseOffset)
+        var (rebuilt, start, times) = (Rebuilt(), segments[0].baseOffset, times)
         for offset in snapshots.offsets.reversed() {
             // The batches between an older snapshot and the first segment cannot be replayed.
             if segments[0].baseOffset <= offset, offset <= segments.logEnd {
                 if let states = try snapshots.read(at: offset, in: store, now: now) {
+                    if states.times.end > times.end { times = states.times }
                     // A snapshot does not list aborted transactions.
                     if offset > max(abortedFrom, segments[0].baseOffset) { continue }
                     (rebuilt.producers, start) = (states, offset)

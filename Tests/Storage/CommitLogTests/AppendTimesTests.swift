@@ -132,6 +132,19 @@ struct AppendTimesTests {
         #expect(replica.log.producerCount == 1)
     }
 
+    @Test func `a new replica that is killed before its first checkpoint revives no producer`() throws {
+        let source = try makeReplica().log
+        try write(1, to: source, atHour: 1)
+        try write(2, to: source, atHour: 30)
+        #expect(producers(of: source, atHour: 30) == [2])
+        let killed = try copy(source, atHour: 30)
+        let start = RecoveryStart(recoveryPoint: 0, logStartOffset: 0, clean: false)
+        let (log, _) = try Log.open(
+            disk: killed.disk, topicPartition: partition, topicID: topicID, config: killed.config,
+            start: start, now: hours(31))
+        #expect(producers(of: log) == [2])
+    }
+
     @Test func `a truncation revives no producer, and new batches inherit no age`() throws {
         let log = try makeReplica().log
         for id in Int64(1)...3 { try write(id, to: log, atHour: id) }
