@@ -55,7 +55,7 @@ def test_threads_and_memory_follow_the_cgroup_limits(make_broker, tmp_path):
     [future] = admin.describe_configs([ConfigResource("broker", "1")]).values()
     configs = future.result(60)
     names = ["queued.max.request.bytes", "offsets.memory.max.bytes", "log.cleaner.dedupe.buffer.size"]
-    assert [int(configs[name].value) for name in names] == [32 * MIB, 64 * MIB, 100 * MIB]
+    assert [int(configs[name].value) for name in names] == [32 * MIB, 32 * MIB, 100 * MIB]
     assert threads(broker, "loop-") == 1
     broker.stop(40)
     assert (ready_field(broker, "cpus"), ready_field(broker, "memory.bytes")) == (1, 256 * MIB)

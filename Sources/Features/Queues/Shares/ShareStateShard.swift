@@ -18,6 +18,8 @@ package final class ShareStateShard: CoordinatorMachine {
 
     package var image: ClusterImage
     package var memoryBytesMax: Int = .max
+    /// New groups leave a quarter for the established ones. A limit that the operator has set applies exactly.
+    package var reservesMemory: Bool = false
     package private(set) var nextDeadline: Instant?
     private let memory: MemoryShare
     private var groups: [ExactText: [TopicIDPartition: StoredQueue]] = [:]
@@ -256,7 +258,8 @@ package final class ShareStateShard: CoordinatorMachine {
                     (0..<topic.partitionCount).contains($0.partition) && $0.startOffset >= 0
                 })
             else { return .invalidRequest }
-            if !memory.total.hasRoom(of: memoryBytesMax, isNew: groups[request.groupId] == nil),
+            if !memory.total.hasRoom(
+                of: memoryBytesMax, isNew: reservesMemory && groups[request.groupId] == nil),
                 queue(request.groupId, topic.topicId, topic.partitionCount - 1) == nil
             {
                 memory.total.noteRefusal()

@@ -67,7 +67,8 @@ package final class ShareCoordinator: CoordinatorDelegate {
 
     package func configure(_ machines: [ShareStateShard]) {
         let bytesMax = loop.configs[QueueProperties.coordinatorMemoryMaxBytes]
-        for machine in machines { machine.memoryBytesMax = bytesMax }
+        let isDerived: Bool = bytesMax == loop.broker.config.memoryBudget[.shareState]
+        for machine in machines { (machine.memoryBytesMax, machine.reservesMemory) = (bytesMax, isDerived) }
     }
 
     package func didFlush(_ shard: CoordinatorShard<ShareStateShard>) {
