@@ -353,13 +353,13 @@ package struct LeaderReplica: Sendable {
     func handoverProgress(to next: PartitionState) -> HandoverProgress {
         var progress = HandoverProgress(isSafe: true)
         guard highWatermark < endOffset else { return progress }
-        for follower in followers where next.isr.contains(follower.id) {
+        for follower in followers where next.mayElect(follower.id) {
             if isLagging(follower) { progress.awaitsFollowers = true }
             // Any of them may lead next, before it has copied from the successor.
             if follower.report.end < (follower.id == next.leader ? endOffset : promisedEnd) { progress.isSafe = false }
-            guard follower.id == next.leader else { continue }
+            guard follower.id == next.leader || next.leader == .none else { continue }
             progress.position = follower.report.end.value
-            progress.risksRecords = max(highWatermark, follower.report.end) < acknowledgedEnd
+            if max(highWatermark, follower.report.end) < acknowledgedEnd { progress.risksRecords = true }
         }
         return progress
     }
@@ -370,12 +370,16 @@ package struct LeaderReplica: Sendable {
         return end > highWatermark ? end : 0
     }
 
-    var isAcknowledgedCopiedByISR: Bool { followers.allSatisfy { $0.standing != .inSync || $0.report.end >= promisedEnd } }
+    /// Below the minimum ISR, followers outside it may be eligible leaders (KIP-966).
+    private var hasELR: Bool { inSyncCount < requiredInSync(inSyncMin) }
+
+    private func successors(running: [BrokerID]) -> [Follower] { followers.filter { $0.standing == .inSync || hasELR && running.contains($0.id) } }
+    func hasSuccessors(running: [BrokerID]) -> Bool { !successors(running: running).isEmpty }
+    func areSuccessorsCaughtUp(running: [BrokerID]) -> Bool { successors(running: running).allSatisfy { $0.report.end >= promisedEnd } }
 
     /// A replica that can be elected lacks records that were acknowledged with acks=1.
     var risksAcknowledged: Bool {
-        let hasELR: Bool = inSyncCount < requiredInSync(inSyncMin)
-        return acknowledgedEnd > highWatermark
+        acknowledgedEnd > highWatermark
             && followers.contains { ($0.standing == .inSync || hasELR) && $0.report.end < acknowledgedEnd }
     }
 

@@ -14,6 +14,13 @@ package struct HandoverProgress: Equatable, Sendable {
     package var risksRecords: Bool = false
 }
 
+extension PartitionState {
+    /// Whether the replica can be the next leader.
+    package func mayElect(_ id: BrokerID) -> Bool {
+        isr.contains(id) || leader == .none && eligibleLeaders.contains(id)
+    }
+}
+
 extension Partition {
     /// Whether a write should wait, because the replica is about to switch its directory or its role.
     package var isPausingWrites: Bool {
@@ -21,6 +28,9 @@ extension Partition {
             $0.isClosedForMove || $0.handover.phase != .idle && $0.handover.phase != .stopped && !$0.isOffline
         }
     }
+
+    /// The log has been released to a move between directories.
+    package var isReleasedForMove: Bool { withState { $0.isClosedForMove && $0.isOffline } }
 
     /// - Returns: false if the handover of this leader epoch has already ended.
     package func beginHandover() -> Bool {
@@ -47,16 +57,17 @@ extension Partition {
 
     /// Ends the writes to a leader whose followers can be elected after it.
     /// - Returns: false while they lack acknowledged records.
-    package func stopWrites() -> Bool {
+    package func stopWrites(running: [BrokerID]) -> Bool {
         let hasFollowers: Bool = withState { state in
-            guard state.inSyncCount > 1 else { return false }
+            guard state.leader?.hasSuccessors(running: running) == true else { return false }
             if state.handover.phase == .idle || state.handover.phase == .starting {
                 state.handover.phase = .stopped
             }
             return true
         }
         return !hasFollowers
-            || tryFiles { _ in true } != nil && withState { $0.leader?.isAcknowledgedCopiedByISR != false }
+            || tryFiles { _ in true } != nil
+                && withState { $0.leader?.areSuccessorsCaughtUp(running: running) != false }
     }
 
     /// Whether the election of another replica could lose records that this leader acknowledged with acks=1.

@@ -38,10 +38,12 @@ final class ControlledShutdown {
     }
 
     private func awaitFollowers(until deadline: Instant) {
+        let running: [BrokerID] = loop.image.brokersByID.filter { !$0.isFenced && !$0.isShuttingDown }.map(
+            \.id)
         var isCopied: Bool = true
         // Internal topics are written with acks=all.
         for partition in loop.schedule.partitions() where !TopicName.isInternal(partition.id.topic) {
-            if !partition.stopWrites() { isCopied = false }
+            if !partition.stopWrites(running: running) { isCopied = false }
         }
         if isCopied || loop.now >= deadline { return loop.broker.quorum.handedOver() }
         loop.after(ms: Self.checkMs) { [self] in awaitFollowers(until: deadline) }

@@ -181,6 +181,29 @@ def test_a_leader_that_is_moved_away_and_added_again_still_hands_over(new_cluste
             time.sleep(0.3)
 
 
+def test_a_successor_that_is_fenced_during_the_handover_still_gets_every_record(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES | {"broker.session.timeout.ms": 4000}).start()
+    old, successor = cluster.leader(), cluster.followers()[0]
+    cluster.create("t", [[old.number, successor.number]], {"min.insync.replicas": "1"})
+    with losing_nothing(cluster), paused_behind(successor, old):
+        prefer(old, [successor.number], 1)
+        time.sleep(4.5)
+
+
+def test_elections_during_log_moves_lose_no_acks_1_record(new_cluster, tmp_path):
+    cluster, directories = new_cluster(3, SHORT_WAITS | STEADY_ROLES), [str(tmp_path / name) for name in "ab"]
+    server, topics = cluster.servers[0], [{"name": "t", "partitions": list(range(8))}]
+    server.properties["log.dirs"] = ",".join(directories)
+    cluster.start().create("t", [[1, 2, 3]] * 8)
+    with losing_nothing(cluster):
+        for number in range(8):
+            call(server, "AlterReplicaLogDirs", 2, dirs=[{"path": directories[number % 2], "topics": topics}])
+            time.sleep(number / 50)
+            for order in [2, 1, 3], [1, 2, 3]:
+                prefer(server, order, 8)
+                time.sleep(0.5)
+
+
 def test_a_leader_that_stops_without_a_controller_lets_its_follower_catch_up(new_cluster):
     cluster = new_cluster(3, STEADY_ROLES | {"broker.session.timeout.ms": 20000}).start()
     controller, (old, successor) = cluster.leader(), cluster.followers()

@@ -68,6 +68,10 @@ final class PartitionReader {
             followerWillDo: wait.version >= 11 && wait.set.follower == nil && !wait.context.origin.isHTTP,
             // A consumer stays with the follower in its rack for minutes, however far that falls behind.
             requiresISR: !wait.rackID.isEmpty)
+        // A follower takes any other error for the end of this leadership, which ends its part in a handover.
+        if read.error == .notLeaderOrFollower, wait.set.follower != nil, partition.isReleasedForMove {
+            read.error = .replicaNotAvailable
+        }
         if !wait.rackID.isEmpty, read.error == .none, let replica = preferredReplica(of: partition, for: wait)
         {
             (read.preferredReplica, read.slice, read.lookUp, read.isRemote) = (replica, nil, nil, false)

@@ -29,6 +29,8 @@ struct Handovers {
     /// A peer that advances in no partition for this long has failed. It exceeds the default session timeout, so that
     /// the controller usually decides first.
     private static let stallMs: Int64 = 5000
+    /// A demoted broker may have recovered. If not, it must not delay the failover much.
+    private static let demotedWaitMs: Int64 = 200
 
     private let loop: ControlEnvironment
     private var running: [TopicIDPartition: Handover] = [:]
@@ -55,7 +57,7 @@ struct Handovers {
         }
         let from = now.isLed ? loop.nodeID : now.followed
         // Internal topics are written with acks=all.
-        guard now.isLed || state.isr.contains(loop.nodeID), isPlanned(state, from: from),
+        guard now.isLed || state.mayElect(loop.nodeID), isPlanned(state, from: from),
             !TopicName.isInternal(partition.id.topic), !Canary.skipsHandover.isChosen,
             partition.beginHandover()
         else { return false }
@@ -67,23 +69,28 @@ struct Handovers {
     /// Call after a replica has taken a role.
     mutating func roleChanged(of partition: Partition) {
         guard !partition.finishStart(force: false) else { return }
-        starting.append((partition, loop.now.adding(milliseconds: Self.stallMs)))
+        let hasDemoted: Bool = loop.image.partitions[partition.key]?.isr.contains(where: isDemoted) == true
+        starting.append(
+            (partition, loop.now.adding(milliseconds: hasDemoted ? Self.demotedWaitMs : Self.stallMs)))
         nextCheck = min(nextCheck, loop.now.adding(milliseconds: Self.checkMs))
     }
 
     /// Whether a working leader is being replaced. The controller removes a failed one from the ISR, and does so
     /// before it records the fencing. A successor of an older release would not wait.
     private func isPlanned(_ state: PartitionState, from: BrokerID) -> Bool {
-        guard state.leader != from, let broker = loop.image.brokers[from], !broker.isFenced,
-            loop.image.demotions[from]?.impairsService != true,
-            let levels = loop.image.brokers[state.leader]?.features.first(where: {
-                $0.name == MetadataVersion.feature
-            }),
-            levels.max >= MetadataVersion.nodeStates.rawValue
-        else { return false }
-        return state.isr.contains(from) || !state.replicas.contains(from) || state.adding.contains(from)
-            || broker.isShuttingDown
+        guard state.leader != from, let broker = loop.image.brokers[from], !broker.isFenced else {
+            return false
+        }
+        let isLeaving: Bool =
+            !state.replicas.contains(from) || state.adding.contains(from) || broker.isShuttingDown
+        // The successor was fenced, and is elected again when it returns.
+        if state.leader == .none { return isLeaving }
+        let levels = loop.image.brokers[state.leader]?.features.first { $0.name == MetadataVersion.feature }
+        return levels?.max ?? 0 >= MetadataVersion.nodeStates.rawValue
+            && (isLeaving || state.isr.contains(from))
     }
+
+    private func isDemoted(_ id: BrokerID) -> Bool { loop.image.demotions[id]?.impairsService == true }
 
     /// The states that may now be applied.
     mutating func takeEnded() -> [(partition: Partition, state: PartitionState)] {
@@ -94,14 +101,14 @@ struct Handovers {
         for (key, handover) in running.sorted(by: { $0.key < $1.key }) {
             let progress = handover.partition.handoverProgress(to: handover.next)
             let peer: BrokerID = handover.from == loop.nodeID ? handover.next.leader : handover.from
-            if progress.position != handover.position {
+            if progress.position != handover.position || progressedAt[peer] == nil {
                 running[key]?.position = progress.position
                 progressedAt[peer] = now
             }
             let ageMs: Int64 = now.milliseconds(since: handover.began)
             let isDone: Bool = progress.isSafe && (!progress.awaitsFollowers || ageMs >= Self.followerWaitMs)
             let isOverdue: Bool =
-                ageMs >= QuorumShared.handoverMaxMs
+                ageMs >= (isDemoted(handover.from) ? Self.demotedWaitMs : QuorumShared.handoverMaxMs)
                 || now.milliseconds(since: progressedAt[peer] ?? now) >= Self.stallMs
             guard isDone || isOverdue || !isPlanned(handover.next, from: handover.from) else { continue }
             if progress.risksRecords { warnOfLoss(in: handover) }
