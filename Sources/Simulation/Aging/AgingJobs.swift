@@ -38,9 +38,10 @@ final class AgingJobs {
         guard let id = response?.producerId else { return }
         var builder = BatchBuilder()
         (builder.producerID, builder.producerEpoch, builder.baseSequence) = (id, 0, 0)
+        // Compaction keeps a batch header for each leader epoch. Among tiny records, those would decide the dirty ratio.
         builder.append(
             timestamp: world.wallClockMs - Self.recordAgeMs, key: [UInt8(producers.count % 20)],
-            value: world.workload.once(in: 4) ? nil : [UInt8](repeating: 7, count: 200))
+            value: world.workload.once(in: 4) ? nil : [UInt8](repeating: 7, count: 4000))
         let batch: [UInt8] = builder.finish()
         producers.append(
             Producer(id: id, batch: batch, endedMs: world.wallClockMs, offsets: write(batch, to: Self.topics))
