@@ -67,7 +67,8 @@ struct BucketCleanup {
             "deletions leave no objects", withinMs: limitMs(forKeys: keys(in: directories).count),
             everyMs: 500
         ) {
-            keys(in: directories).first.map { "\($0); \(cluster.restoreSchedule)" }
+            expireFuturePoints()
+            return keys(in: directories).first.map { "\($0); \(cluster.restoreSchedule)" }
         }
     }
 
@@ -81,6 +82,7 @@ struct BucketCleanup {
     }
 
     /// A point of a clock that was ahead is kept that much longer, unless the operator lowers the retention.
+    /// That can show late, because a sole broker holds its old time for a while after its clock is set back.
     private func expireFuturePoints() {
         guard let bucket = cluster.store?.bucket else { return }
         // The original's points are also ahead of a restored cluster whose clock is slow.
@@ -114,7 +116,8 @@ struct BucketCleanup {
         // The abort marker of a transaction that has timed out may follow the deletion.
         let existing = Set(keys(in: [directory(of: log.id)]))
         cluster.require("deletions leave no objects", everyMs: 500) {
-            keys(in: [directory(of: log.id)]).first(where: existing.contains).map {
+            expireFuturePoints()
+            return keys(in: [directory(of: log.id)]).first(where: existing.contains).map {
                 "\($0); \(cluster.restoreSchedule)"
             }
         }
