@@ -9,6 +9,8 @@ struct BatchTail {
         let end: Offset
         let bytes: [UInt8]
     }
+    /// A small batch takes twice its size here, and days of them would fill `bytesMax`.
+    private static let piecesMax: Int = 8192
     private var pieces: [Piece] = []
     private var first = 0  // Those before it are dropped already.
     private var byteCount = 0
@@ -20,7 +22,7 @@ struct BatchTail {
         invariant(pieces.last.map { $0.end == from } ?? true, "gap in the cached batches before offset \(from)")
         pieces.append(Piece(from: from, end: end, bytes: bytes))
         byteCount += bytes.count
-        while byteCount > bytesMax, first < pieces.count - 1 {
+        while byteCount > bytesMax || pieces.count - first > Self.piecesMax, first < pieces.count - 1 {
             byteCount -= pieces[first].bytes.count
             pieces[first] = Piece(from: pieces[first].from, end: pieces[first].end, bytes: [])
             first += 1

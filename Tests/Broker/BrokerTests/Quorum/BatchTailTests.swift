@@ -7,6 +7,13 @@ import Vocabulary
 
 struct BatchTailTests {
     /// Against a plain list: every look-up gives the same bytes, or says that it has them no more.
+    @Test func `small batches are limited by their number`() {
+        var tail = BatchTail(bytesMax: 16 << 20)
+        for offset in Int64(0)...8192 { tail.add([7], from: Offset(offset), end: Offset(offset + 1)) }
+        #expect(tail.read(from: 0, end: 1) == nil)
+        #expect(tail.read(from: 1, end: 2) == [7])
+    }
+
     @Test(arguments: 0..<20) func `the tail gives what was put in`(seed: Int) {
         var chance = SeededGenerator(seed: UInt64(seed))
         var tail = BatchTail(bytesMax: 200)
