@@ -11,7 +11,7 @@ from kafka.admin import KafkaAdminClient
 
 from Support.broker import eventually, needletail
 from Support.cluster import SHORT_WAITS
-from Support.faults.faulty_cluster import FaultyCluster, preload_faults
+from Support.faults.faulty_cluster import preload_faults, set_fault
 from Support.formats.wire import PRODUCE, Connection, batch, produce_body
 from Support.servers.split_cluster import SplitCluster
 
@@ -199,11 +199,11 @@ def test_records_in_a_followers_own_memory_are_not_acknowledged(cluster, tmp_pat
     preload_faults(tmp_path, [follower])
     begin(cluster, {"min.insync.replicas": "2"})
     time.sleep(2)  # The follower's earlier writes must not hang.
-    FaultyCluster._set_fault(follower, fsync_ms=-1, writes_hang=True)
+    set_fault(follower, fsync_ms=-1, writes_hang=True)
     switch(leader, "true")
     eventually(lambda: markers(leader))
     with Connection(leader.address) as link:
         response = link.ask(PRODUCE, 7, produce_body("t", 0, batch([b"stalled"]), -1, 400))
-    FaultyCluster._set_fault(follower)
+    set_fault(follower)
     assert struct.unpack_from(">ih", response, 11)[1] != 0
     cluster.write("t", {0: [b"later"]})

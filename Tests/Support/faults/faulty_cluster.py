@@ -88,6 +88,21 @@ def preload_faults(directory: Path, servers: list[NeedletailServer]) -> None:
         server.prefix = [*server.prefix, "env", f"LD_PRELOAD={library}", f"FAULT_FILE={server.directory / 'faults'}"]
 
 
+def set_fault(
+    server: NeedletailServer,
+    fsync_ms: int = 0,
+    clock_seconds: int = 0,
+    writes_hang: bool = False,
+    threads_fail: bool = False,
+) -> None:
+    if server.is_alive() and (fsync_ms or clock_seconds or writes_hang or threads_fail):
+        # The dynamic loader only warns about a library that it cannot preload.
+        assert "/faults.so" in Path(f"/proc/{server.pid}/maps").read_text(), "the fault library is not loaded"
+    # In place: truncating a mapped file would kill the broker with SIGBUS.
+    with (server.directory / "faults").open("r+b") as file:
+        file.write(struct.pack("iiii", fsync_ms, clock_seconds, writes_hang, threads_fail))
+
+
 class FaultyCluster(Cluster):
     def __init__(self, directory: Path, properties: dict[str, Any] | None = None) -> None:
         super().__init__(directory, 3, properties)
@@ -143,20 +158,20 @@ class FaultyCluster(Cluster):
                 self._drop(sender, receiver, "-m length --length 1401:")
 
     def hang_fsync(self, server: NeedletailServer) -> None:
-        self._set_fault(server, fsync_ms=-1)
+        set_fault(server, fsync_ms=-1)
 
     def hang_writes(self, server: NeedletailServer) -> None:
         """As a file system does some time after its device has stopped."""
-        self._set_fault(server, fsync_ms=-1, writes_hang=True)
+        set_fault(server, fsync_ms=-1, writes_hang=True)
 
     def refuse_threads(self, server: NeedletailServer) -> None:
-        self._set_fault(server, threads_fail=True)
+        set_fault(server, threads_fail=True)
 
     def slow_fsync(self, server: NeedletailServer, milliseconds: int) -> None:
-        self._set_fault(server, fsync_ms=milliseconds)
+        set_fault(server, fsync_ms=milliseconds)
 
     def shift_clock(self, server: NeedletailServer, seconds: int) -> None:
-        self._set_fault(server, clock_seconds=seconds)
+        set_fault(server, clock_seconds=seconds)
 
     def wait_for_stalled_call(self, server: NeedletailServer) -> None:
         """Proves that a write or fsync has hung or been delayed."""
@@ -168,7 +183,7 @@ class FaultyCluster(Cluster):
     def heal(self) -> None:
         self._network.heal()
         for server in self.servers:
-            self._set_fault(server)
+            set_fault(server)
 
     def use_large_packets(self) -> None:
         """Otherwise the delay line's time per packet limits the throughput."""
@@ -186,18 +201,3 @@ class FaultyCluster(Cluster):
     def _drop(self, sender: NeedletailServer, receiver: NeedletailServer, match: str = "") -> None:
         rule = f"iptables -w -A INPUT -s {sender.host} {match} -j DROP"
         netns.run(*self._network.prefixes[receiver.number - 1], *rule.split())
-
-    @staticmethod
-    def _set_fault(
-        server: NeedletailServer,
-        fsync_ms: int = 0,
-        clock_seconds: int = 0,
-        writes_hang: bool = False,
-        threads_fail: bool = False,
-    ) -> None:
-        if server.is_alive() and (fsync_ms or clock_seconds or writes_hang or threads_fail):
-            # The dynamic loader only warns about a library that it cannot preload.
-            assert "/faults.so" in Path(f"/proc/{server.pid}/maps").read_text(), "the fault library is not loaded"
-        # In place: truncating a mapped file would kill the broker with SIGBUS.
-        with (server.directory / "faults").open("r+b") as file:
-            file.write(struct.pack("iiii", fsync_ms, clock_seconds, writes_hang, threads_fail))

@@ -54,7 +54,7 @@ final class SavedTailMonitor {
         let isFull = disk.standing == .full
         let retentionMs =
             isFull ? .min : loop.configs[LogProperties.truncatedRetentionMs]
-        let expired = disk.savedTails?.takeExpired(retentionMs: retentionMs, now: loop.turn.now.expiryTime)
+        let expired = disk.savedTails?.takeExpired(retentionMs: retentionMs, now: loop.turn.now.deletionTime)
         for (name, state) in expired ?? [] {
             loop.log(
                 isFull || state == .unknown ? .warning : .info, "Deleting a saved copy of truncated records.",

@@ -68,7 +68,7 @@ package final class MaintenanceRound: Work, @unchecked Sendable {
         self.order = order
         self.checkpoints = checkpoints
         self.now = now.timestamp
-        expiryTime = now.expiryTime
+        expiryTime = now.deletionTime
         instant = now.instant
         self.lagMaxMs = lagMaxMs
     }

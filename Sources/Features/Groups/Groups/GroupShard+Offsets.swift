@@ -289,7 +289,7 @@ extension GroupShard {
 
     /// A group's offsets are kept while it has members, and for a time after that.
     private func isExpired(_ offset: CommittedOffset, in group: any Group) -> Bool {
-        let now = desk.now.expiryTime.milliseconds
+        let now = desk.now.deletionTime.milliseconds
         if let at = offset.expiresAt { return at.milliseconds <= now }
         guard let start = group.retentionStart else { return false }
         let since = max(start, offset.committedAt)

@@ -7,6 +7,8 @@ struct ClockComparison {
     /// The median of these outvotes one response that waited in a busy loop.
     private static let samplesMax: Int = 3
     private static let memoryMs: Int64 = 10_000
+    /// A running broker's stored time can be one interval old, so only a longer gap is an outage.
+    private static let outageMinMs: Int64 = 2 * LastRunTime.intervalMs
 
     private let toleranceMs: Int64
     private let holdMs: Int64
@@ -15,8 +17,14 @@ struct ClockComparison {
     private var accepted: (offset: Int64, isAgreed: Bool)?
     private var jump: (to: Int64, at: Instant)?
     private var dispute: ClosedRange<Int64>?
+    /// Until the first estimate that no peer confirms.
+    private var lastRun: Int64?
+    private var outage: (offset: Int64, until: Instant)?
 
-    init(toleranceMs: Int64, holdMs: Int64) { (self.toleranceMs, self.holdMs) = (toleranceMs, holdMs) }
+    /// - Parameter lastRun: the time at which this node last ran alone, as if that were now.
+    init(toleranceMs: Int64, holdMs: Int64, lastRun: Int64? = nil) {
+        (self.toleranceMs, self.holdMs, self.lastRun) = (toleranceMs, holdMs, lastRun)
+    }
 
     /// A peer read `time` from its wall clock between `sentAt` and `now`.
     /// - Parameter isAgreed: other nodes agree with the peer, so it outvotes this one.
@@ -43,6 +51,7 @@ struct ClockComparison {
             let agreed = agreement(among: clocks)
             if let agreed { accepted = (agreed, true) }
             (jump, dispute) = (nil, agreed == nil ? clocks.min()!...clocks.max()! : nil)
+            (lastRun, outage) = (nil, nil)
         } else if !expectsPeers {
             return estimateAlone(local: local, at: now)
         }
@@ -64,9 +73,24 @@ struct ClockComparison {
         return clocks.first { isNear($0, accepted.offset) }
     }
 
+    /// A start before the last run is a jump. A start long after it is far more likely an outage, so it holds back only
+    /// deletions, and scheduled deliveries and timeouts follow the clock.
+    private mutating func estimateAlone(local: Int64, at now: Instant) -> ClusterClock.Estimate {
+        if let before = lastRun.take() {
+            if local < before {
+                accepted = (before, false)
+            } else if local - before > Self.outageMinMs {
+                outage = (before, now.adding(milliseconds: min(holdMs, local - before)))
+            }
+        }
+        var estimate: ClusterClock.Estimate = followJumps(local: local, at: now)
+        if let outage, now < outage.until { estimate.withoutOutage = outage.offset }
+        return estimate
+    }
+
     /// A jump may be an error or its correction. Both times stay plausible for as long as the jump is large, up to
     /// `clock.jump.hold.ms`.
-    private mutating func estimateAlone(local: Int64, at now: Instant) -> ClusterClock.Estimate {
+    private mutating func followJumps(local: Int64, at now: Instant) -> ClusterClock.Estimate {
         if let before = accepted?.offset, !isNear(local, before) {
             let since = jump.flatMap { isNear($0.to, local) ? $0.at : nil } ?? now
             jump = (local, since)

@@ -26,6 +26,7 @@ package final class HealthExchange: QuorumMonitor {
     private let selfCheck: SelfCheck
     private var clocks: ClockComparison
     private var isClockAgreed: Bool = false
+    private var hasReportedOutage: Bool = false
     private var reports: [BrokerID: (report: HealthReport, key: ReplicaKey, at: Instant)] = [:]
     private var controller: HealthController?
     private var wasEnabled: Bool = false
@@ -51,8 +52,10 @@ package final class HealthExchange: QuorumMonitor {
         self.membership = membership
         turn = replica.turn
         selfCheck = SelfCheck(broker, turn: turn)
+        let startedAt: Instant = turn.now.instant
         clocks = ClockComparison(
-            toleranceMs: broker.config.quorum.clockSkewMaxMs, holdMs: broker.config.quorum.clockJumpHoldMs)
+            toleranceMs: broker.config.quorum.clockSkewMaxMs, holdMs: broker.config.quorum.clockJumpHoldMs,
+            lastRun: LastRunTime.read(of: broker).map { ClusterClock.offset(of: $0, at: startedAt) })
         (nextWake, nextReport) = (turn.now.instant, turn.now.instant)
         observersDueAt = turn.now.instant.adding(milliseconds: broker.config.quorum.clockJumpHoldMs)
         clockWarningAt = turn.now.instant.adding(milliseconds: Self.clockWarningMs)
@@ -139,6 +142,17 @@ package final class HealthExchange: QuorumMonitor {
                 .warning,
                 "Expiry and scheduled delivery are paused until another node confirms this node's clock.",
                 [("clock.jump.hold.ms", "\(broker.config.quorum.clockJumpHoldMs)")])
+        }
+        if let offset = estimate.withoutOutage, !exchange(&hasReportedOutage, with: true) {
+            let outageMs: Int64 = local - offset
+            turn.log(
+                .warning,
+                "The broker was down for long, or its clock is wrong. Retention and expiry leave out that time until the "
+                    + "hold ends. If the clock is wrong, correct it before then.",
+                [
+                    ("outage.ms", "\(outageMs)"),
+                    ("hold.ms", "\(min(outageMs, broker.config.quorum.clockJumpHoldMs))"),
+                ])
         }
         turn.begin(at: Moment(instant: now, timestamp: turn.systemTime))
         return estimate

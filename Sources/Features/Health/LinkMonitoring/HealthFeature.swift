@@ -1,5 +1,7 @@
 package import BrokerCore
 package import BrokerRuntime
+import HealthChecks
+import Replicas
 import Requests
 package import Vocabulary
 
@@ -14,6 +16,10 @@ package struct HealthFeature: Feature {
             DataLoopMonitor(
                 loop: services.loop, connections: services.connections, peers: services.peers,
                 writer: services.writer))
+    }
+
+    package func start(on services: ControlServices) {
+        services.loop.registry.run(LastRunTime(loop: services.loop))
     }
 
     package func addMetrics(to page: inout MetricsPage, now: Moment) {

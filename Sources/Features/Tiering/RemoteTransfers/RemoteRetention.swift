@@ -27,7 +27,7 @@ package final class RemoteRetention {
         guard config.cleanupDelete, partition.tier.isTiered, let epoch = partition.epochLed,
             loop.image.remote.schedule.restoring == nil
         else { return }
-        let (manifest, now) = (partition.tier.log?.manifest, loop.turn.now.expiryTime)
+        let (manifest, now) = (partition.tier.log?.manifest, loop.turn.now.deletionTime)
         let cutoff = config.retentionMs < 0 ? .min : now.milliseconds - config.retentionMs
         let excess =
             config.retentionBytes < 0
@@ -70,7 +70,7 @@ package final class RemoteRetention {
         _ partition: Partition, _ epoch: LeaderEpoch, _ config: LogConfig,
         after manifest: RemoteLogState.Manifest?, cutoff: Int64
     ) {
-        let now = loop.turn.now.expiryTime
+        let now = loop.turn.now.deletionTime
         // The maintenance rounds report a failing disk.
         loop.remote.run({ _ in try? partition.tier.localExpiry(at: now) }) { [unowned self] result in
             guard case .success(let (expiry, bySize)?) = result, partition.tier.log?.manifest == manifest

@@ -53,7 +53,7 @@ final class UploadSource {
         guard isComplete(at: builder!.end) else { return builder!.takeObjects() }
         result = builder!.finish(
             isBackup: order.isBackup, producerExpirationMs: order.producerExpirationMs,
-            expiryTime: order.now.expiryTime)
+            expiryTime: order.now.deletionTime)
         let last = builder!.takeObjects()
         if let manifest = result?.manifest, let object = last.last {
             RemoteIndex(order.partition, manifest, objects).remember(object: object.bytes)

@@ -120,7 +120,7 @@ package final class TransactionShard: CoordinatorMachine {
 
     package func wake() {
         deleteSupersededSpellings()
-        if now.expiryTime < now.timestamp { correctExpiries() }
+        if now.deletionTime < now.timestamp { correctExpiries() }
         for (key, transaction) in transactions.sorted(by: { $0.key < $1.key }) {
             let id = key.text
             switch transaction.state {
@@ -217,12 +217,12 @@ package final class TransactionShard: CoordinatorMachine {
     }
 
     private func setExpiry(of id: String, _ transaction: Transaction) {
-        let leftMs = transaction.changedAt.milliseconds + settings.expirationMs - now.expiryTime.milliseconds
+        let leftMs = transaction.changedAt.milliseconds + settings.expirationMs - now.deletionTime.milliseconds
         expiries.set(id.exact, at: now.instant.adding(milliseconds: min(max(0, leftMs), settings.expirationMs)))
     }
 
     private func correctExpiries() {
-        if now.expiryTime < now.timestamp { return deadlines.set(.clock, at: now.instant.adding(milliseconds: Self.graceMs)) }
+        if now.deletionTime < now.timestamp { return deadlines.set(.clock, at: now.instant.adding(milliseconds: Self.graceMs)) }
         for (id, transaction) in transactions.sorted(by: { $0.key < $1.key }) where expiries.isSet(id) { setExpiry(of: id.text, transaction) }
     }
 

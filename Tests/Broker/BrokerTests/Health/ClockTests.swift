@@ -10,9 +10,14 @@ private let trueOffset: Int64 = 1_800_000_000_000
 
 /// One node's clock. All arguments and results are errors against the true time.
 private final class NodeClock {
-    private var comparison = ClockComparison(toleranceMs: 2000, holdMs: 60_000)
+    private var comparison: ClockComparison
     private let clock = ClusterClock(toleranceMs: 2000)
     private var now: Int64 = 0
+
+    init(lastRun: Int64? = nil) {
+        comparison = ClockComparison(
+            toleranceMs: 2000, holdMs: 60_000, lastRun: lastRun.map { trueOffset + $0 })
+    }
 
     func run(
         seconds: Int64 = 2, own: Int64, peers: [Int64], isAgreed: Bool = false, expectsPeers: Bool = true
@@ -32,9 +37,13 @@ private final class NodeClock {
 
     /// The errors of `expiryTime` and of `timestamp`.
     func read(own: Int64) -> [Int64] {
+        [\.expiryTime, \.timestamp].map { error(of: $0, own: own) }
+    }
+
+    func error(of time: KeyPath<Moment, Timestamp>, own: Int64) -> Int64 {
         let moment = clock.corrected(
             Moment(instant: .ms(now), timestamp: Timestamp(milliseconds: trueOffset + now + own)))
-        return [moment.expiryTime, moment.timestamp].map { $0.milliseconds - trueOffset - now }
+        return moment[keyPath: time].milliseconds - trueOffset - now
     }
 }
 
@@ -91,5 +100,27 @@ struct ClockTests {
         #expect(node.read(own: error) == [0, error].sorted())
         node.run(own: error, peers: [], expectsPeers: false)
         #expect(node.read(own: error) == [error, error])
+    }
+
+    @Test func `a sole broker that starts long after its last run holds back deletions, and nothing else`() {
+        let node = NodeClock(lastRun: 0)
+        node.run(seconds: 59, own: 30 * day, peers: [], expectsPeers: false)
+        #expect(node.error(of: \.deletionTime, own: 30 * day) == 0)
+        #expect(node.read(own: 30 * day) == [30 * day, 30 * day])
+        node.run(own: 30 * day, peers: [], expectsPeers: false)
+        #expect(node.error(of: \.deletionTime, own: 30 * day) == 30 * day)
+    }
+
+    @Test func `a short outage, or one that peers confirm, holds back nothing`() {
+        let (restarted, joined) = (NodeClock(lastRun: -400_000), NodeClock(lastRun: -day))
+        restarted.run(own: 0, peers: [], expectsPeers: false)
+        joined.run(own: 0, peers: [0, 0])
+        #expect([restarted, joined].map { $0.error(of: \.deletionTime, own: 0) } == [0, 0])
+    }
+
+    @Test func `a sole broker that starts before its last run does not date new records too early`() {
+        let node = NodeClock(lastRun: 0)
+        node.run(own: -30 * day, peers: [], expectsPeers: false)
+        #expect(node.read(own: -30 * day) == [-30 * day, 0])
     }
 }

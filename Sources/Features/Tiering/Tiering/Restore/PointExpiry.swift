@@ -82,7 +82,7 @@ final class PointExpiry {
                         ? found : found + [PointRetention.Summary(name: newest.name, time: newest.time)]
                     let retention = PointRetention(
                         points, completeID: schedule.completeID, retentionMs: retentionMs,
-                        now: loop.turn.now.expiryTime)
+                        now: loop.turn.now.deletionTime)
                     let kept = Set(retention.kept.map(\.name))
                     let expired = older.filter { !kept.contains($0) }
                     let unmarked =

@@ -1,0 +1,44 @@
+"""A sole broker has no other clock to compare its own with."""
+
+import shutil
+import time
+
+import pytest
+
+from Support.broker import eventually
+from Support.cluster import logged
+from Support.faults.faulty_cluster import DAY, preload_faults, set_fault
+from Support.formats.share_wire import Topic
+from Support.formats.wire import Connection, batch
+
+pytestmark = pytest.mark.skipif(not shutil.which("cc"), reason="no C compiler for the fault library")
+
+
+def test_a_start_with_a_wrong_clock_deletes_nothing_until_the_hold_ends(new_cluster):
+    cluster = new_cluster(1, {"log.retention.check.interval.ms": 100, "offsets.retention.check.interval.ms": 100})
+    server = cluster.servers[0]
+    preload_faults(cluster.directory, [server])
+    cluster.start()
+    dated, undated = (Topic(cluster, name=name) for name in ("dated", "undated"))
+    retried = batch([b"kept"], 1, 0, 0, timestamp=-1)
+    dated.put(b"kept")
+    with Connection(server.address) as connection:
+        assert connection.produce(undated.name, 0, retried) == (0, 0)
+    cluster.commit("group", dated.name, 1)
+    eventually((server.log_dirs[0] / "last-run-time").exists, 30)
+
+    server.stop()
+    set_fault(server, clock_seconds=30 * DAY)
+    server.start()
+    eventually(lambda: logged(server, "down for long, or its clock is wrong"), 30, what="the warning")
+    time.sleep(2)  # Many checks of retention and expiry.
+    with Connection(server.address) as connection:
+        assert connection.produce(undated.name, 0, retried) == (0, 0)
+    assert [cluster.values(topic.name) for topic in (dated, undated)] == [{0: [b"kept"]}] * 2
+    assert cluster.committed("group", dated.name) == 1
+
+    server.stop()
+    server.properties["clock.jump.hold.ms"] = 1000
+    server.start()
+    eventually(lambda: not any(cluster.values(topic.name)[0] for topic in (dated, undated)), 30)
+    eventually(lambda: cluster.committed("group", dated.name) < 0, 30)
