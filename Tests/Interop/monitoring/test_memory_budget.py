@@ -7,6 +7,7 @@ import pytest
 from Support.broker import eventually
 from Support.clients.flood import EstablishedClients, Flood, by_purpose
 from Support.cluster import metric
+from Support.formats.share_wire import Client, Topic
 from Support.formats.wire import Connection, batch
 
 BUDGET = 64 << 20
@@ -26,6 +27,16 @@ def test_full_limits_refuse_new_clients_only_and_appear_in_status(new_cluster):
     codes = [f"{purpose}_limit" for purpose in ("producers", "offsets", "group_members", "transactions", "connections")]
     eventually(lambda: all(map(cluster.tool("cluster", "status", "--json", code=None).__contains__, codes)))
     assert "raise memory.budget.bytes" in cluster.tool("cluster", "status", code=1)
+
+
+def test_queues_beyond_the_limit_are_refused_at_once_with_the_remedy(new_cluster):
+    properties = {"share.coordinator.memory.max.bytes": 1 << 20, "share.coordinator.state.topic.num.partitions": 1}
+    cluster = new_cluster(1, properties).start()
+    topic, client = Topic(cluster, 200), Client(cluster.servers[0].address)
+    topics = [{"topicName": topic.name, "partitions": [{"partitionIndex": 0}]}]
+    responses = (client.call("AlterShareGroupOffsets", 0, groupId=f"g{number}", topics=topics) for number in range(1000))
+    refusal = next(response for response in responses if response["errorCode"])
+    assert refusal["errorCode"] == 15 and "raise share.coordinator.memory.max.bytes" in refusal["errorMessage"]
 
 
 def test_brokers_and_admin_commands_connect_while_clients_fill_the_default_limit(new_cluster):

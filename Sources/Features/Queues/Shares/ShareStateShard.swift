@@ -263,7 +263,8 @@ package final class ShareStateShard: CoordinatorMachine {
                 queue(request.groupId, topic.topicId, topic.partitionCount - 1) == nil
             {
                 memory.total.noteRefusal()
-                return .coordinatorNotAvailable
+                // The group coordinator would retry COORDINATOR_NOT_AVAILABLE for seconds before it tells the client.
+                return .throttlingQuotaExceeded
             }
         }
         return nil

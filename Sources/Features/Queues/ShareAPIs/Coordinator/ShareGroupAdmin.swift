@@ -13,6 +13,10 @@ package import Vocabulary
 package final class ShareGroupAdmin: ShareGroupDeleter {
     /// Each group's queues are checked again after this long, in case a delayed request has deleted them.
     private static let recheckMs: Int64 = 30_000
+    private static let noMemory: ShareError = ShareError(
+        .coordinatorNotAvailable,
+        "The share coordinator has no memory for new queues. Delete unused share groups, or raise share.coordinator.memory.max.bytes."
+    )
 
     private let loop: LoopEnvironment
     private let groups: GroupCoordinator
@@ -80,6 +84,7 @@ package final class ShareGroupAdmin: ShareGroupDeleter {
                         .failure(obstacle(creates: false) ?? ShareError(.coordinatorNotAvailable)))
                 }
                 let code = ErrorCode(rawValue: response.errorCode) ?? .unknownServerError
+                if code == .throttlingQuotaExceeded { return completion(.failure(Self.noMemory)) }
                 completion(code == .none ? .success(response) : .failure(ShareError(code)))
             }
         }
