@@ -1,5 +1,6 @@
 package import CommitLog
 package import Ports
+import Synchronization
 package import Vocabulary
 
 /// Decides which thread may write. A method whose name ends in `OnLoop` returns nil, with nothing changed, if another
@@ -146,16 +147,20 @@ extension Partition {
     @inline(__always)
     private func runOnLoop(_ append: (inout ReplicaLog, _ mayWait: Bool) -> Appended?) -> Appended? {
         guard disk.isOnlyDirectory, reader?.isClosed == false else { return tryFiles { append(&$0, false) } }
-        return LoopGuard.run(isOnLoop: false) {
-            withFiles { files in
-                guard let log = files.log, !log.isIdle else { return append(&files, false) }
-                let end = log.endOffset
-                let result = append(&files, true)
-                files.updatePreallocation(of: self)
-                // The other thread first gives back the preallocated blocks.
-                return log.endOffset == end && result?.failure?.diskError?.reason == .noSpace ? nil : result
-            }
+        return writeOnLoop { files in
+            guard let log = files.log, !log.isIdle else { return append(&files, false) }
+            let end = log.endOffset
+            let result = append(&files, true)
+            files.updatePreallocation(of: self)
+            // The other thread first gives back the preallocated blocks.
+            return log.endOffset == end && result?.failure?.diskError?.reason == .noSpace ? nil : result
         }
+    }
+
+    /// Nil while a thread other than a data loop holds the log, since it may be in an fsync.
+    @inline(__always)
+    private func writeOnLoop<Value: Sendable>(_ body: (inout ReplicaLog) -> Value?) -> Value? {
+        LoopGuard.run(isOnLoop: false) { loopWriter.withLock { _ in tryFiles(body) } }
     }
 
     package func journalWritten(upTo write: UInt64) -> LoopMask {
@@ -174,7 +179,7 @@ extension Partition {
     }
 
     package func syncCompletedOnLoop(_ sync: LogSync, loop: LoopID) -> Synced? {
-        if disk.isOnlyDirectory { return LoopGuard.run(isOnLoop: false) { syncCompleted(sync, loop: loop) } }
+        if disk.isOnlyDirectory { return writeOnLoop { $0.complete(sync, of: self, nextIn: loop) } }
         return tryFiles { $0.completesSyncInMemory ? $0.complete(sync, of: self, nextIn: loop) : nil }
     }
 

@@ -32,6 +32,8 @@ package final class Partition: Sendable {
     package let topicID: TopicID
     package let disk: BrokerDisk
     private let files: Mutex<ReplicaLog>
+    /// Held by a data loop around `tryFiles`. Loops thus wait for each other's writes, and never for another thread's fsync.
+    let loopWriter: Mutex<Void> = Mutex(())
     /// The reader is nil exactly when the replica is offline.
     private let shared: Mutex<(state: ReplicaState, reader: LogReader?)>
     private let isChanged: Atomic<Bool> = Atomic(false)
