@@ -20,8 +20,8 @@
 
 // Linux 6.15 added these, and older headers lack them.
 enum { OP_EPOLL_WAIT = 59, ENTER_NO_IOWAIT = 1 << 7, FEAT_NO_IOWAIT = 1 << 17 };
-enum { SUBMISSIONS = 2 * NT_RING_SENDS, COMPLETIONS = 1024, EVENTS = 255 };
-static const uint64_t SEND_TAG = 1ULL << 62, EPOLL_TAG = 1ULL << 63;
+enum { SUBMISSIONS = 4 * NT_RING_SENDS, COMPLETIONS = 1024, EVENTS = 255 };
+static const uint64_t WAKE_TAG = 1ULL << 61, SEND_TAG = 1ULL << 62, EPOLL_TAG = 1ULL << 63;
 
 // Not in the ring, because the kernel cancels a wait only some time after its ring is closed.
 static _Thread_local struct epoll_event found[EVENTS];
@@ -38,6 +38,8 @@ struct nt_ring {
     int can_poll, polls;
     enum { UNARMED, ARMED, FIRED } epoll_state;
     int found_count, has_short_send, sent[NT_RING_SENDS];
+    // The sends without a completion. The kernel may still read their bytes.
+    unsigned pending_sends;
     // The completions of writes that `nt_ring_next` has not taken.
     struct { uint64_t token; int outcome; } ended[COMPLETIONS];
     unsigned ended_head, ended_tail;
@@ -117,9 +119,11 @@ static void complete(nt_ring *ring, uint64_t token, int outcome) {
         ring->epoll_state = FIRED;
         ring->found_count = outcome;
     } else if (token & SEND_TAG) {
-        ring->sent[token % NT_RING_SENDS] = outcome < 0 ? 0 : outcome;
-        ring->has_short_send = 1;
-    } else {
+        int *sent = &ring->sent[token % NT_RING_SENDS];
+        if (outcome < *sent) ring->has_short_send = 1;
+        *sent = outcome < 0 ? 0 : outcome;
+        ring->pending_sends--;
+    } else if (token != WAKE_TAG) {
         ring->ended[ring->ended_tail % COMPLETIONS].token = token;
         ring->ended[ring->ended_tail++ % COMPLETIONS].outcome = outcome;
     }
@@ -136,7 +140,7 @@ static void read_completions(nt_ring *ring) {
 
 static unsigned queued(nt_ring *ring) { return *ring->submission_tail - *ring->submission_head; }
 
-// Submits what is queued. Returns how many entries the kernel has refused.
+// Submits what is queued, and awaits the completions of its sends. Returns how many entries the kernel has refused.
 static unsigned enter(nt_ring *ring, unsigned awaited, unsigned flags, struct io_uring_getevents_arg *limit) {
     syscall(SYS_io_uring_enter, ring->fd, queued(ring), awaited, flags, limit, limit ? sizeof *limit : 0);
     // What the kernel has not taken must not be taken later: a link does not span two submissions.
@@ -145,6 +149,11 @@ static unsigned enter(nt_ring *ring, unsigned awaited, unsigned flags, struct io
     if (!ring->polls) return refused;
     for (unsigned i = 0; i < refused; i++) complete(ring, ring->slots[(head + i) & *ring->submission_mask].user_data, -EAGAIN);
     read_completions(ring);
+    // A send that does not wait for its socket nearly always ends within its submission, but io_uring does not promise that.
+    while (ring->pending_sends) {
+        syscall(SYS_io_uring_enter, ring->fd, 0, 1, IORING_ENTER_GETEVENTS, NULL, 0);
+        read_completions(ring);
+    }
     return refused;
 }
 
@@ -179,11 +188,15 @@ int nt_ring_write(nt_ring *ring, int fd, const void *bytes, size_t count, int64_
 }
 
 void nt_ring_send(nt_ring *ring, int fd, const void *bytes, size_t count, int slot) {
+    if (queued(ring) + 2 > ring->entries) nt_ring_submit(ring);
     struct io_uring_sqe *entry = add_entry(ring, IORING_OP_SEND, fd, bytes, count, SEND_TAG | (uint64_t)slot);
-    // MSG_DONTWAIT ends the send within its submission. MSG_WAITALL makes a short one a failure, and only those are reported.
     entry->msg_flags = MSG_NOSIGNAL | MSG_DONTWAIT | MSG_WAITALL;
-    entry->flags = IOSQE_CQE_SKIP_SUCCESS;
+    // A wait counts completions, so a short send must post one more than a whole one. MSG_WAITALL makes it a failure, which
+    // cancels the linked no-op.
+    entry->flags = IOSQE_IO_LINK;
+    add_entry(ring, IORING_OP_NOP, -1, NULL, 0, WAKE_TAG)->flags = IOSQE_CQE_SKIP_SUCCESS;
     ring->sent[slot] = (int)count;
+    ring->pending_sends++;
 }
 
 int nt_ring_sent(const nt_ring *ring, int slot) { return ring->sent[slot]; }
@@ -201,7 +214,7 @@ int nt_ring_poll(nt_ring *ring, int epoll, nt_event *events, int timeout_ms) {
     } else {
         unsigned waits = timeout_ms > 0 && ring->ended_head == ring->ended_tail && !ring->has_short_send;
         // Without the last flag, an idle broker would count as waiting for its disk.
-        enter(ring, waits, IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG | ENTER_NO_IOWAIT, &limit);
+        enter(ring, waits ? 1 + ring->pending_sends : 0, IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG | ENTER_NO_IOWAIT, &limit);
     }
     ring->has_short_send = 0;
     if (ring->epoll_state != FIRED) return 0;
@@ -219,4 +232,6 @@ int nt_ring_next(nt_ring *ring, uint64_t *token, int *outcome) {
     return 1;
 }
 
-void nt_ring_wait(nt_ring *ring) { enter(ring, ring->ended_head == ring->ended_tail, IORING_ENTER_GETEVENTS, NULL); }
+void nt_ring_wait(nt_ring *ring) {
+    enter(ring, ring->ended_head == ring->ended_tail ? 1 + ring->pending_sends : 0, IORING_ENTER_GETEVENTS, NULL);
+}

@@ -15,6 +15,10 @@ package enum LogProperties {
         "log.journal.max.bytes", 256 << 20, in: .atLeast(0),
         "Maximum size of a journal. If unset, it doubles while it holds less than a second of writes, up to 4 GiB or 1/64 of the disk. Crash recovery reads about twice this much. 0 disables the journal and fsyncs each partition instead. Needletail only."
     )
+    package static let ioUringEnable: Setting<Bool> = .init(
+        "io.uring.enable", true,
+        "Use io_uring for journal writes and small responses where the kernel allows it. With false, threads write the journals, with the same durability. Needletail only."
+    )
     package static let idleCloseMinReplicas: Setting<Int64> = .init(
         "log.idle.close.min.replicas", 2000, in: .atLeast(-1), as: .int,
         "A broker with at least this many replicas closes idle logs, which saves memory and start time. -1 keeps all open. Needletail only."
@@ -86,7 +90,8 @@ package enum LogProperties {
     package static let all: [ConfigDefinition] = .init(settings: applied, withoutEffect: ignored)
 
     private static let applied: [any AnySetting] = [
-        producerIDExpirationMs, dir, cordonedLogDirs, journalMaxBytes, idleCloseMinReplicas, tailMaxBytes,
+        producerIDExpirationMs, dir, cordonedLogDirs, journalMaxBytes, ioUringEnable, idleCloseMinReplicas,
+        tailMaxBytes,
         tailWriteIntervalMs, dirMinFreeBytes, dirThrottleFreeBytes, truncatedRetentionMs, scrubIntervalMs,
         dirSlowSyncMs, numRecoveryThreadsPerDataDir, retentionCheckIntervalMs,
         flushOffsetCheckpointIntervalMs, cleanerDedupeBufferSize, cleanerIOMaxBytesPerSecond,

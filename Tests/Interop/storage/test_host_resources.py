@@ -73,6 +73,15 @@ def test_a_denied_io_uring_is_logged_once_with_the_reason(make_broker):
     assert "seccomp" in line
 
 
+@pytest.mark.parametrize("is_enabled", [True, False])
+def test_a_property_turns_io_uring_off(make_broker, is_enabled):
+    broker = make_broker(**{"io.uring.enable": str(is_enabled).lower()})
+    assert needletail("produce", "t", "-b", broker.bootstrap, stdin="value\n").returncode == 0
+    assert needletail("consume", "t", "-b", broker.bootstrap).stdout == "value\n"
+    has_ring = "[io_uring]" in Path(f"/proc/{broker.pid}/maps").read_text()
+    assert (has_ring or "io_uring is unavailable" in broker.log()) == is_enabled
+
+
 @needs_namespaces
 @pytest.mark.parametrize("has_cachestat", [True, False])
 def test_on_overlayfs_only_cold_data_goes_to_the_page_pool(make_broker, tmp_path, has_cachestat):

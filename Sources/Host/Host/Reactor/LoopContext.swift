@@ -17,6 +17,8 @@ package struct ReactorSettings: Sendable {
     package var receiveBufferBytes: Int32 = -1
     /// `queued.max.request.bytes`
     package var requestMemoryBytes = 256 << 20
+    /// `io.uring.enable`.
+    package var usesIOUring: Bool = true
     package var memoryBudget: MemoryBudget = MemoryBudget()
     /// How often a loop looks whether the frames under way arrive.
     package var lookNanoseconds: Int64 = 3_000_000_000

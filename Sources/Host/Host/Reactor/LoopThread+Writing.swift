@@ -9,7 +9,7 @@ import Vocabulary
 extension LoopThread {
     /// - Returns: false when the pool is to do it.
     func beginToWrite(_ request: SyncRequest) -> Bool {
-        guard case .journal = request.owner else { return false }
+        guard case .journal = request.owner, context.settings.usesIOUring else { return false }
         if writes == nil, !hasNoWrites {
             writes = WriteRing(logger: context.logger, batches: id != .quorum && !isFinishing)
             hasNoWrites = writes == nil

@@ -109,6 +109,7 @@ package struct BrokerSettings: Sendable {
         reactor.receiveBufferBytes = Int32(clamping: reader[NetworkProperties.socketReceiveBufferBytes])
         let memory = reader[NetworkProperties.queuedMaxRequestBytes]
         reactor.requestMemoryBytes = memory > 0 ? memory : .max
+        reactor.usesIOUring = reader[LogProperties.ioUringEnable]
         reactor.authenticationTimeoutMs = reader[NetworkProperties.connectionAuthenticationTimeoutMs]
         self.reactor = reactor
 
