@@ -1,4 +1,5 @@
 import Synchronization
+package import Vocabulary
 
 /// What the other loops may look at.
 package final class QuorumShared: Sendable {
@@ -13,8 +14,15 @@ package final class QuorumShared: Sendable {
     /// The broker is shutting down, although it may still serve requests.
     package var isStopping: Bool { stopWasRequested.load(ordering: .relaxed) }
 
-    /// The longest time for which a leader keeps its role, so that its successor can catch up.
+    /// The longest time for which a leader that is stopping keeps its role, so that its successor can catch up.
     package static let handoverMaxMs: Int64 = 10_000
+
+    private let handoverNanoseconds: Atomic<Int64> = Atomic(.min / 2)
+    /// When this broker last began to hand over a partition.
+    package var lastHandoverAt: Instant {
+        get { Instant(nanoseconds: handoverNanoseconds.load(ordering: .relaxed)) }
+        set { handoverNanoseconds.store(newValue.nanoseconds, ordering: .relaxed) }
+    }
 
     private let successorsAreElected = Atomic(false)
 

@@ -79,7 +79,7 @@ package struct LeaderReplica: Sendable {
         var standing = Standing.out {
             didSet {
                 if standing != .out { pace.reset() }
-                if standing == .inSync { restartBacklogWait() }
+                if standing == .inSync { backlog = BacklogWait() }
                 if oldValue == .inSync { hasAdvanced = false }
             }
         }
@@ -89,16 +89,13 @@ package struct LeaderReplica: Sendable {
         /// Its position has moved since it left the ISR.
         var hasAdvanced = false
         /// See `lacksUncommittedBacklog`.
-        var isBacklogOverdue = false
-        var backlogDeadline = Instant.distantFuture
+        var backlog: BacklogWait = BacklogWait()
         /// It was removed for not reaching this offset. A high watermark that stands still must not readmit it.
         var rejoinsAt: Offset = 0
         /// When its log end last changed.
         var progressedAt: Instant?
         /// Since when it is known to lack records that end there.
         var behind: (since: Instant, end: Offset)?
-
-        mutating func restartBacklogWait() { (backlogDeadline, isBacklogOverdue) = (.distantFuture, false) }
     }
 
     package private(set) var highWatermark: Offset
@@ -122,7 +119,6 @@ package struct LeaderReplica: Sendable {
     /// Since when `checked` has seen uncommitted records at this high watermark.
     private var waitingSince: Instant?
     private var areCommitsStalled = false
-    private static let backlogWaitMs: Int64 = 5000
     private static let stallMs: Int64 = 1000
     private var isProposing = false
     /// The last proposal added a follower and was refused.
@@ -209,7 +205,7 @@ package struct LeaderReplica: Sendable {
     private mutating func reported(by id: BrokerID, _ report: FollowerReport, at now: Instant) -> Effects {
         guard let i = followers.firstIndex(where: { $0.id == id }) else { return [] }  // Moved away.
         if report.end != followers[i].report.end || followers[i].progressedAt == nil { followers[i].progressedAt = now }
-        if report.brokerEpoch != followers[i].report.brokerEpoch { followers[i].restartBacklogWait() }
+        if report.brokerEpoch != followers[i].report.brokerEpoch { followers[i].backlog = BacklogWait() }
         let before = position(of: followers[i])
         followers[i].report = report
         let reached = position(of: followers[i])
@@ -222,8 +218,7 @@ package struct LeaderReplica: Sendable {
             followers[i].pace.reset()
         }
         if followers[i].standing == .out, reached >= highWatermark, lacksUncommittedBacklog(followers[i]), !mayEndMove(id) {
-            followers[i].backlogDeadline = min(followers[i].backlogDeadline, now.adding(milliseconds: Self.backlogWaitMs))
-            followers[i].isBacklogOverdue = now >= followers[i].backlogDeadline
+            followers[i].backlog.note(lag: endOffset - reached, at: now)
         }
         guard followers[i].standing != .inSync, joins(followers[i]), mayPropose(at: now) else { return advanceHighWatermark() }
         followers[i].standing = .joining
@@ -237,11 +232,11 @@ package struct LeaderReplica: Sendable {
     }
 
     /// The high watermark can stand while acks=1 writes go on. A replica that joined there and then led would delete them all.
-    /// Unless it may end a move, it is held back only briefly: it may be slow or throttled, and nothing commits without it.
+    /// Unless it may end a move, it is held back only while it gains: it may be slow or throttled, and nothing commits without it.
     private func lacksUncommittedBacklog(_ follower: Follower) -> Bool {
         guard acknowledgedEnd > highWatermark else { return false }
         guard mayEndMove(follower.id) else {
-            return isBelowMinimum && isLagging(follower) && !follower.pace.isAwaited && !follower.isBacklogOverdue
+            return isBelowMinimum && isLagging(follower) && !follower.pace.isAwaited && !follower.backlog.isOverdue
         }
         let end = min(acknowledgedEnd, isBelowMinimum || areCommitsStalled ? endOffset : backlogEnd)
         guard end > highWatermark else { return false }

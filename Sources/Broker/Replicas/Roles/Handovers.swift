@@ -62,6 +62,7 @@ struct Handovers {
             partition.beginHandover()
         else { return false }
         running[partition.key] = Handover(partition: partition, from: from, began: loop.now, next: state)
+        if now.isLed { loop.broker.quorum.lastHandoverAt = loop.now }
         nextCheck = loop.now
         return true
     }
@@ -92,6 +93,15 @@ struct Handovers {
 
     private func isDemoted(_ id: BrokerID) -> Bool { loop.image.demotions[id]?.impairsService == true }
 
+    /// A healthy leader that keeps running waits for as long as its successor advances.
+    private func limitMs(for leader: BrokerID) -> Int64 {
+        if isDemoted(leader) { return Self.demotedWaitMs }
+        let isStopping: Bool =
+            loop.image.brokers[leader]?.isShuttingDown == true
+            || leader == loop.nodeID && loop.broker.quorum.isStopping
+        return isStopping ? QuorumShared.handoverMaxMs : .max
+    }
+
     /// The states that may now be applied.
     mutating func takeEnded() -> [(partition: Partition, state: PartitionState)] {
         guard let nextWake, loop.now >= nextWake else { return [] }
@@ -108,7 +118,7 @@ struct Handovers {
             let ageMs: Int64 = now.milliseconds(since: handover.began)
             let isDone: Bool = progress.isSafe && (!progress.awaitsFollowers || ageMs >= Self.followerWaitMs)
             let isOverdue: Bool =
-                ageMs >= (isDemoted(handover.from) ? Self.demotedWaitMs : QuorumShared.handoverMaxMs)
+                ageMs >= limitMs(for: handover.from)
                 || now.milliseconds(since: progressedAt[peer] ?? now) >= Self.stallMs
             guard isDone || isOverdue || !isPlanned(handover.next, from: handover.from) else { continue }
             if progress.risksRecords { warnOfLoss(in: handover) }

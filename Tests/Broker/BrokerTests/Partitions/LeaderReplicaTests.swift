@@ -52,7 +52,16 @@ struct LeaderReplicaTests {
         (leader.filling, leader.successor) = (isNew ? [3] : [], isLeaving ? 3 : nil)
         #expect(leader.step(.appended(endOffset: 500)) == [])
         #expect(leader.step(report(10, by: 3)) == [])
-        #expect(leader.step(report(20, by: 3, at: 5000)) == (isLeaving ? [] : [proposal(3)]))
+        #expect(leader.step(report(12, by: 3, at: 5000)) == (isLeaving ? [] : [proposal(3)]))
+    }
+
+    @Test(arguments: [true, false])
+    func `below the minimum ISR, a replica stays out for as long as it gains`(keepsGaining: Bool) {
+        var leader = leader(isr: [], inSyncMin: 2)
+        leader.acknowledgedEnd = 500
+        #expect(leader.step(.appended(endOffset: 500)) == [])
+        for step: Int64 in 0..<4 { #expect(leader.step(report(Offset(10 + 100 * step), by: 3, at: 5000 * step)) == []) }
+        #expect(leader.step(report(keepsGaining ? 410 : 311, by: 3, at: 20_000)) == (keepsGaining ? [] : [proposal(3)]))
     }
 
     @Test(arguments: [(BrokerID(2), BrokerID(3)), (3, 2)])
