@@ -75,6 +75,8 @@ struct MaintenanceStart: ParsableCommand {
                     "warning: broker \(id) still leads \(abbreviated(led)), because no other replica can take over"
                 )
             }
+            try requireHandovers(
+                try maintenance.awaitSuccessors(withinMs: connection.requestTimeout), from: id)
             if json { return print(result(untilMs: untilMs, leads: led.count, [])) }
             print("node \(id) is in maintenance until \(utcText(milliseconds: untilMs))")
         }
@@ -120,4 +122,11 @@ struct MaintenanceEnd: ParsableCommand {
             print("\(count(pending.count, "leadership")) will return when it runs and has caught up")
         }
     }
+}
+
+func requireHandovers(_ unfinished: [TopicPartition], from id: Int32) throws {
+    if unfinished.isEmpty { return }
+    throw Failure.failed(
+        "the new leaders of \(abbreviated(unfinished)) are still copying from broker \(id); "
+            + "do not stop it before 'needletail topic describe' shows their offsets")
 }
