@@ -31,7 +31,7 @@ package final class PeerRoutes {
     package func address(of id: BrokerID) -> PeerAddress? { endpoint(of: id).map { PeerAddress(host: $0.host, port: $0.port) } }
 
     private func isShared(_ endpoint: BrokerEndpoint, of id: BrokerID) -> Bool {
-        if config.endpoints.contains(where: { $0.host == endpoint.host && $0.port == Int32(endpoint.port) }) { return true }
+        if id != config.nodeID, config.endpoints.contains(where: { $0.host == endpoint.host && $0.port == Int32(endpoint.port) }) { return true }
         return image.brokers.contains { other, broker in
             other != id && broker.endpoints.contains { $0.host == endpoint.host && $0.port == endpoint.port }
         }

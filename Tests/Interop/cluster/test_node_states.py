@@ -1,15 +1,18 @@
 """The nodes' life cycle: maintenance, the replacement of voters, and planned changes under acks=1."""
 
 import json
+import struct
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
-from Support.broker import eventually, free_port
+from Support.broker import eventually, free_port, needletail
 from Support.clients.http_api import API
 from Support.clients.librdkafka import Producer
 from Support.cluster import SHORT_WAITS, STEADY_ROLES, logged, metric
 from Support.formats.share_wire import call
+from Support.formats.wire import PRODUCE, Connection, batch, frame, string
 from Support.releases.stored_data import CLOSING_LOGS
 
 HEALING = {"balancer.mode": "repair", "balancer.interval.ms": 500, "balancer.broker.timeout.ms": 2000}
@@ -242,6 +245,73 @@ def test_acks_0_writes_follow_a_leader_change(new_cluster):
             producer.produce("t", sent[-1])
             assert producer.flush(30) == 0
         eventually(lambda: cluster.values("t").get(0) == sent)
+
+
+def send_without_acks(link, value, partitions=(0,)):
+    records = batch([value])
+    parts = b"".join(struct.pack(">ii", index, len(records)) + records for index in partitions)
+    head = struct.pack(">hhii", -1, 0, 30_000, 1) + string("t") + struct.pack(">i", len(partitions))
+    link.send(frame(PRODUCE, 7, head + parts))
+
+
+def test_a_first_acks_0_write_to_the_former_leader_is_forwarded(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    cluster.create("t", [[1, 2, 3]])
+    cluster.tool("cluster", "maintenance", "start", 1)
+    with Connection(cluster.servers[0].address) as link:
+        send_without_acks(link, b"value")
+        eventually(lambda: cluster.values("t") == {0: [b"value"]})
+
+
+def test_an_acks_0_request_waits_for_the_longest_handover_of_its_partitions(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    old, (slow, fast) = cluster.leader(), cluster.followers()
+    cluster.create("t", [[old.number, slow.number], [old.number, fast.number]], {"min.insync.replicas": "1"})
+    with Connection(old.address) as link:
+        slow.pause()
+        try:
+            assert link.produce("t", 0, batch([b"first"]), acks=1) == (0, 0)
+            call(old, "AlterMaintenance", 0, nodeId=old.number, durationMs=600_000)
+            eventually(lambda: [p.leader for p in cluster.topics(old)["t"]] == [slow.number, fast.number])
+            send_without_acks(link, b"held", (0, 1))
+            time.sleep(4.2)  # Other requests are held for 2 s by each leader.
+        finally:
+            slow.resume()
+        eventually(lambda: cluster.values("t") == {0: [b"first", b"held"], 1: [b"held"]})
+
+
+def test_acks_0_writes_that_are_being_forwarded_survive_the_leaders_return(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    first, (second, third) = cluster.leader(), cluster.followers()
+    cluster.create("t", [[first.number, second.number, third.number]])
+    cluster.tool("cluster", "maintenance", "start", first.number)
+    with Connection(first.address) as link:
+        send_without_acks(link, b"forwarded")
+        eventually(lambda: cluster.values("t") == {0: [b"forwarded"]})
+        second.pause()
+        try:
+            send_without_acks(link, b"under way")
+            call(first, "AlterMaintenance", 0, nodeId=first.number, ends=True)
+            eventually(lambda: cluster.topics(first)["t"][0].leader == first.number)
+            send_without_acks(link, b"later")
+        finally:
+            second.resume()
+        eventually(lambda: sorted(cluster.values("t")[0]) == [b"forwarded", b"later", b"under way"])
+        assert not link.is_closed_within(0.2)
+
+
+def test_a_maintenance_starts_only_once_the_successor_has_every_record(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    old, (successor, other) = cluster.leader(), cluster.followers()
+    cluster.create("t", [[old.number, other.number, successor.number]])
+    command = ["cluster", "maintenance", "start", old.number, "--force", "--bootstrap", old.bootstrap]
+    with ThreadPoolExecutor() as pool:
+        with paused_behind(successor, old):
+            done = pool.submit(needletail, *command)
+            eventually(lambda: cluster.topics(old)["t"][0].leader == other.number)
+            time.sleep(1.5)
+            assert not done.done()
+        assert done.result().returncode == 0, done.result().stderr
 
 
 def test_an_idle_partition_with_a_closed_log_changes_its_leader_at_once(new_cluster):

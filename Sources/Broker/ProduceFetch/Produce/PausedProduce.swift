@@ -4,24 +4,30 @@ import Partitions
 import Requests
 import Vocabulary
 
-/// Holds a Produce request while its partition switches log directories or leaders, so that the producer need not back off.
+/// Holds a Produce request while its partitions switch log directories or leaders, so that the producer need not back off.
 /// The connection's later requests wait too, which keeps their order and limits the memory.
 final class PausedProduce {
     private static let waitMaxMs: Int64 = 2000
     private static let checkMs: Int64 = 2
 
     private unowned let loop: LoopEnvironment
-    private let partition: TopicIDPartition
+    private let partitions: [TopicIDPartition]
     private let request: InPlaceRequest
     private let deadline: Instant
 
-    init(_ request: InPlaceRequest, for partition: TopicIDPartition, on loop: LoopEnvironment) {
+    init(
+        _ request: InPlaceRequest, _ head: PendingProduce, for partitions: [TopicIDPartition],
+        on loop: LoopEnvironment
+    ) {
         let body = UnsafeMutableRawBufferPointer.allocate(byteCount: request.body.count, alignment: 8)
         body.copyMemory(from: UnsafeRawBufferPointer(request.body))
         self.request = request.moved(to: body)
-        self.partition = partition
+        self.partitions = partitions
         self.loop = loop
-        deadline = loop.now.adding(milliseconds: Self.waitMaxMs)
+        // A producer with acks=0 does not retry. Another broker may be forwarding for one.
+        let waitMs: Int64 =
+            request.context.origin.kind == .peer ? max(Self.waitMaxMs, Int64(head.timeoutMs)) : Self.waitMaxMs
+        deadline = head.acks == 0 ? .distantFuture : loop.now.adding(milliseconds: waitMs)
         request.connection.beginAlone()
     }
 
@@ -31,8 +37,10 @@ final class PausedProduce {
     func wait(then resume: @escaping (InPlaceRequest) -> Void) {
         loop.timers.schedule(at: loop.now.adding(milliseconds: Self.checkMs)) { [self] in
             if request.connection.isClosed { return }
-            let current = loop.topology.topic(id: partition.topic)?.partition(partition.partition)
-            if current?.isPausingWrites == true, loop.now < deadline { return wait(then: resume) }
+            let isPaused: Bool = partitions.contains {
+                loop.topology.topic(id: $0.topic)?.partition($0.partition)?.isPausingWrites == true
+            }
+            if isPaused, loop.now < deadline { return wait(then: resume) }
             withExtendedLifetime(self) { resume(request) }
         }
     }

@@ -1,12 +1,20 @@
 import BrokerRuntime
 import Client
 import Messages
+import Metadata
 import Partitions
 import Requests
 import Vocabulary
 
 /// Sends each leader its part of a Produce request, and merges the results.
 struct ProduceForwarder {
+    private typealias Outgoing = (batch: RemoteBatch, records: [UInt8])
+
+    /// Twice the usual `metadata.max.age.ms`, after which a producer knows the new leader.
+    private static let staleMetadataMs: Int64 = 600_000
+    private static let retryMs: Int64 = 20
+    private static let retriesMax: Int = 250
+
     unowned let loop: LoopEnvironment
     unowned let peers: PeerConnections
     unowned let responder: ProduceResponder
@@ -16,13 +24,19 @@ struct ProduceForwarder {
         let admitted = pending.remoteBatches.filter { responder.admitForForwarding($0, of: pending) }
         pending.remoteBatches = []
         let byLeader = Dictionary(grouping: admitted, by: \.leader)
-        for leader in byLeader.keys.sorted() { send(byLeader[leader]!, of: pending, body, to: leader) }
+        for leader in byLeader.keys.sorted() {
+            send(
+                byLeader[leader]!.map { ($0, $0.records.map { Array(body[$0]) } ?? []) }, of: pending,
+                to: leader)
+        }
     }
 
     /// Where a batch with acks=0 goes after a leader change. The only way to tell its producer is to close the
     /// connection, which would lose every request on it. The producer's next metadata refresh ends the forwarding.
     func newLeader(of topic: Topic, _ index: Int32, for pending: PendingProduce) -> BrokerID? {
-        guard pending.acks == 0, pending.connection.client.hasWrittenWithoutAcks,
+        guard pending.acks == 0,
+            pending.connection.client.hasWrittenWithoutAcks
+                || loop.now < loop.broker.quorum.lastHandoverAt.adding(milliseconds: Self.staleMetadataMs),
             pending.context.origin.kind == .client,
             loop.broker.config.requestForwarding != .never,
             case .to(let leader) = loop.routes.hop(toLeaderOf: topic.id, index)
@@ -31,12 +45,10 @@ struct ProduceForwarder {
     }
 
     private func send(
-        _ batches: [RemoteBatch], of pending: PendingProduce, _ body: UnsafeMutableRawBufferPointer,
-        to leader: BrokerID
+        _ batches: [Outgoing], of pending: PendingProduce, to leader: BrokerID, retries: Int = 0
     ) {
         var topics: [ProduceCall.Topic] = []
-        for batch in batches {
-            let records = batch.records.map { Array(body[$0]) } ?? []
+        for (batch, records) in batches {
             let part = ProduceCall.Part(index: pending.results[batch.result].index, records: records)
             if topics.last?.id == batch.topic.id {
                 topics[topics.count - 1].parts.append(part)
@@ -44,20 +56,46 @@ struct ProduceForwarder {
                 topics.append(ProduceCall.Topic(name: batch.topic.name, id: batch.topic.id, parts: [part]))
             }
         }
-        let byteCount = batches.reduce(0) { $0 + ($1.records?.count ?? 0) }
+        let byteCount = batches.reduce(0) { $0 + $1.records.count }
         pending.beginRemoteWait(byteCount: byteCount)
         if pending.acks == 0 { pending.connection.client.hasForwardedWithoutAcks = true }
         // With acks=0 the leader's error must still close the client's connection.
         let call = ProduceCall(
             acks: pending.acks == 0 ? 1 : pending.acks, timeoutMs: pending.timeoutMs, topics: topics,
             versionMax: pending.version, transactionalID: pending.transactionalID)
-        let results = batches.map(\.result)
+        let results = batches.map(\.batch.result)
         peers.forward(call, for: pending.context, to: leader, waitMs: pending.timeoutMs) {
             (outcome: Result<ProduceResponse, PeerFailure>) in
             switch outcome {
             case .success(let response): merge(response, into: results, of: pending)
             case .failure(let failure): for result in results { reject(result, of: pending, failure) }
             }
+            if pending.acks == 0, retries < Self.retriesMax {
+                for one in batches where pending.results[one.batch.result].error == .notLeaderOrFollower {
+                    retry(one, of: pending, rejectedBy: leader, retries: retries + 1)
+                }
+            }
+            pending.endRemoteWait(byteCount: byteCount, loop.turn)
+            responder.respondIfComplete(pending)
+        }
+    }
+
+    /// Nothing was written, and a producer with acks=0 will not try again. The next leader can be this broker.
+    private func retry(_ one: Outgoing, of pending: PendingProduce, rejectedBy former: BrokerID, retries: Int)
+    {
+        let (result, byteCount): (Int, Int) = (one.batch.result, one.records.count)
+        func leader() -> BrokerID {
+            loop.topology.image.partition(one.batch.topic.id, pending.results[result].index)?.leader ?? .none
+        }
+        func resend() {
+            guard case let next = leader(), next != .none, !pending.connection.isClosed else { return }
+            (pending.results[result].error, pending.results[result].message) = (.none, nil)
+            send([one], of: pending, to: next, retries: retries)
+        }
+        if leader() != former { return resend() }
+        pending.beginRemoteWait(byteCount: byteCount)
+        loop.timers.schedule(at: loop.now.adding(milliseconds: Self.retryMs)) {
+            resend()
             pending.endRemoteWait(byteCount: byteCount, loop.turn)
             responder.respondIfComplete(pending)
         }

@@ -53,8 +53,8 @@ package final class ProduceHandler: InPlaceHandler {
     private let codecs: CodecScratch = CodecScratch()
     private let schemas: any ProduceValidator
     private var staging: ProduceStaging = ProduceStaging()
-    /// Set if the request being staged is postponed for a log move or a handover.
-    private var pausedPartition: TopicIDPartition?
+    /// Those for whose log move or handover the request being staged is postponed.
+    private var pausedPartitions: [TopicIDPartition] = []
     private var inflationLeft: Int = ProduceHandler.burstInflationMax
     private var verification: (topologyVersion: UInt64, isEnabled: Bool) = (.max, true)
 
@@ -93,7 +93,7 @@ package final class ProduceHandler: InPlaceHandler {
         var at = 0
         let pending = try readHead(of: request, &at)
         staging.begin(pending)
-        pausedPartition = nil
+        if !pausedPartitions.isEmpty { pausedPartitions = [] }
         do throws(WireError) {
             try stageTopics(
                 Scope(body: request.body, pending: pending, validation: validation, routes: routes), &at)
@@ -102,7 +102,7 @@ package final class ProduceHandler: InPlaceHandler {
             staging.withdrawLast()
             throw error
         }
-        if staging.isPostponed { return try postpone(request, routes: routes) }
+        if staging.isPostponed { return try postpone(request, pending, routes: routes) }
         schemas.reportViolations(of: request.context, on: loop)
         if !pending.remoteBatches.isEmpty { forwarder.forward(pending, request.body) }
         // With acks=0 an error closes the connection, and no later request may take effect before that.
@@ -111,11 +111,17 @@ package final class ProduceHandler: InPlaceHandler {
         }
     }
 
-    private func postpone(_ request: InPlaceRequest, routes: PeerRoutes?) throws(WireError) {
+    private func postpone(_ request: InPlaceRequest, _ head: PendingProduce, routes: PeerRoutes?)
+        throws(WireError)
+    {
         staging.withdrawLast()
         schemas.discardViolations()
-        guard let pausedPartition else { return try validateInPool(request, routes: routes) }
-        PausedProduce(request, for: pausedPartition, on: loop).wait { [unowned self] request in
+        if pausedPartitions.isEmpty { return try validateInPool(request, routes: routes) }
+        pause(request, head, routes: routes)
+    }
+
+    private func pause(_ request: InPlaceRequest, _ head: PendingProduce, routes: PeerRoutes?) {
+        PausedProduce(request, head, for: pausedPartitions, on: loop).wait { [unowned self] request in
             do throws(WireError) {
                 try validateInPool(request, routes: routes)
             } catch {
@@ -131,8 +137,10 @@ package final class ProduceHandler: InPlaceHandler {
             schemas: schemas.makeForPool())
         var at = 0
         let draft = try readHead(of: request, &at)
+        pausedPartitions = []
         try stageTopics(
             Scope(body: request.body, pending: draft, validation: .deferred(work), routes: routes), &at)
+        guard pausedPartitions.isEmpty else { return pause(request, draft, routes: routes) }
         let connection = request.connection
         connection.beginAlone()
         work.run(for: request, on: loop) { [unowned self] in
@@ -145,6 +153,8 @@ package final class ProduceHandler: InPlaceHandler {
             } catch {
                 invariantFailed("a Produce request failed to parse after validation: \(error)")
             }
+            // It has been paused again.
+            guard pausedPartitions.isEmpty else { return }
             flush()
             connection.endAlone()
             loop.turn.markDirty(connection)
@@ -315,11 +325,14 @@ package final class ProduceHandler: InPlaceHandler {
         if let failure = partition.refusalToWrite(
             inSyncMin: pending.acks == -1 ? topic.config.minInSyncReplicas : 0)
         {
-            guard case .inline = scope.validation, partition.isPausingWrites else {
+            // Other producers retry, and are held only once.
+            let isFirstAttempt: Bool = if case .inline = scope.validation { true } else { false }
+            guard isFirstAttempt || pending.acks == 0, partition.isPausingWrites else {
                 return reject(failure.code, failure.message)
             }
-            (pausedPartition, staging.isPostponed) = (partition.key, true)
-            return
+            pausedPartitions.append(partition.key)
+            if case .deferred = scope.validation { return }
+            return staging.isPostponed = true
         }
         if pending.acks == 0 { pending.connection.client.hasWrittenWithoutAcks = true }
         switch disks.check(partition) {
