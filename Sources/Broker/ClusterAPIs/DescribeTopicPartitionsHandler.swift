@@ -59,7 +59,8 @@ final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
             let start = min(first, topic.partitionCount)
             let end = min(topic.partitionCount, start + Int32(clamping: budget))
             if budget > 0 {
-                var result = Self.describe(topic, start..<end, in: view)
+                var result = Self.describe(
+                    topic, start..<end, in: view, withElections: request.includeElections)
                 result.topicAuthorizedOperations = permissions.operations(on: .topic(name.exact))
                 response.topics.append(result)
             }
@@ -80,9 +81,9 @@ final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
         return sortedNames.names
     }
 
-    private static func describe(_ state: TopicState, _ indexes: Range<Int32>, in view: ClusterView)
-        -> TopicResult
-    {
+    private static func describe(
+        _ state: TopicState, _ indexes: Range<Int32>, in view: ClusterView, withElections: Bool
+    ) -> TopicResult {
         var topic = TopicResult(name: state.name, topicId: state.id, isInternal: state.isInternal)
         topic.partitions = indexes.map { index in
             guard let partition = view.image.partition(state.id, index) else {
@@ -97,6 +98,11 @@ final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
             result.eligibleLeaderReplicas = isReported ? partition.eligibleLeaders.map(\.value) : []
             result.lastKnownElr = isReported && last != .none ? [last.value] : []
             result.offlineReplicas = view.offlineReplicas(of: partition)
+            if withElections, let election = ElectionExplanation(partition, in: view.image) {
+                result.election = .init(
+                    reason: election.reason.text.code, message: election.message,
+                    awaitedBrokers: election.awaited.map(\.value))
+            }
             return result
         }
         return topic

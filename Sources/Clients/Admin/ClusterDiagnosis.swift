@@ -1,6 +1,6 @@
 package import Client
 package import Messages
-import Vocabulary
+package import Vocabulary
 
 /// The problems that `cluster status` reports, each with its remedy.
 package struct ClusterDiagnosis {
@@ -31,6 +31,8 @@ package struct ClusterDiagnosis {
         package var topics: [String: ClusterView.Topic] = [:]
         /// By topic, the partitions whose only replica is the leader but cannot use its log.
         package var offlineSoleReplicas: [String: Set<Int>] = [:]
+        /// What the elections of leaderless partitions wait for. Each completes a sentence that begins with the partition.
+        package var elections: [TopicPartition: String] = [:]
         /// `min.insync.replicas` of the topics that have under-replicated partitions.
         package var minInSync: [String: Int] = [:]
         /// The configured replication factor of each internal topic.
@@ -278,7 +280,8 @@ package struct ClusterDiagnosis {
         (leaderless, underMinISR, underReplicated) = (unled.count, belowMinimum.count, degraded.count)
         add(
             "leaderless_partitions", unled, "without a leader",
-            "If their data is permanently lost, 'needletail topic elect TOPIC --unclean' elects a replica "
+            waits(of: unled)
+                + "If their data is permanently lost, 'needletail topic elect TOPIC --unclean' elects a replica "
                 + "that may lack committed records.")
         let lowerMinimum = """
             If a partition with a leader rejects acks=all writes that cannot wait, accept fewer copies with \
@@ -294,6 +297,16 @@ package struct ClusterDiagnosis {
                 ? needsLeader
                 : "Running replicas catch up by themselves; if they do not, check disks, network and throttles."
         )
+    }
+
+    /// A sentence for the first partition with each reason.
+    private func waits(of partitions: [NamedPartition]) -> String {
+        var seen: Set<String> = []
+        let sentences: [String] = partitions.compactMap { topic, index, _ in
+            let place = TopicPartition(topic: topic, partition: Int32(index))
+            return facts.elections[place].flatMap { seen.insert($0).inserted ? "\(place) \($0). " : nil }
+        }
+        return sentences.prefix(Self.examplesMax).joined()
     }
 
     private mutating func checkSoleReplicas(_ partitions: [NamedPartition]) {

@@ -92,6 +92,8 @@ package struct StatusSurvey {
             if case .success(let response) = results[0] { facts.balance = response.findings }
         }
         try readDirectories(of: responding)
+        let leaderless = facts.topics.filter { $0.value.partitions.contains { $0.leader == .none } }
+        facts.elections = try session.elections(of: leaderless.keys.sorted()).mapValues(\.message)
         let offline: Set<TopicPartition> = try session.offlineSoleReplicas(
             of: facts.topics.keys.sorted(), unreachable: Set(facts.unreachable.keys))
         for place in offline {

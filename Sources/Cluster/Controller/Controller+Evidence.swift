@@ -34,8 +34,15 @@ extension Controller {
             else { continue }
             var topicRules = rules[key.topic]
             if state.leader == .none {
-                topicRules.winner = winner(of: key, state, topicRules)
-                if topicRules.winner != nil { settle(key, state, isr: state.isr, topicRules, in: &draft) }
+                switch election(of: key, state, topicRules) {
+                case .elect(let winner):
+                    topicRules.winner = winner
+                    settle(key, state, isr: state.isr, topicRules, in: &draft)
+                case .wait(let awaited, let reason):
+                    recordWait(
+                        ElectionStatus(reason, awaiting: awaited, of: state.replicas), of: key, state,
+                        in: &draft)
+                }
             } else if report.condition == .refusedTruncation, broker.has(directory) {
                 settle(key, state, isr: [], topicRules, in: &draft)
             }
@@ -43,12 +50,24 @@ extension Controller {
         return MetadataDecision(records: draft.records, reply: .done, isAtomic: false)
     }
 
-    func winner(of key: TopicIDPartition, _ state: PartitionState, _ rules: ElectionRules) -> EvidenceElection
-        .Winner?
+    func election(of key: TopicIDPartition, _ state: PartitionState, _ rules: ElectionRules)
+        -> Election.Decision
     {
-        EvidenceElection(
+        Election(
             state, evidence.entries(of: key, state, in: image), starting: startingBrokers, rules, in: image
-        ).winner
+        ).decision
+    }
+
+    /// Most waits end within `leader.election.wait.ms`, and are not worth a record for each partition.
+    private func recordWait(
+        _ status: ElectionStatus, of key: TopicIDPartition, _ state: PartitionState, in draft: inout Draft
+    ) {
+        guard image.metadataVersion >= .electionReasons, status != state.election,
+            evidence.entries(of: key, state, in: image).contains(where: \.hasWaited)
+        else { return }
+        var change = PartitionChange(partitionEpoch: state.partitionEpoch + 1)
+        change.election = status
+        draft.add(.partitionChanged(key, change))
     }
 
     /// The broker has durably written `storageEpoch` into these directories.

@@ -113,8 +113,8 @@ extension Controller {
         var electionRules = rules[topic]
         var next = state
         if unclean {
-            (electionRules.allowsUnclean, electionRules.allowsEmptied) = (true, true)
-            electionRules.winner = winner(of: key, state, electionRules)
+            (electionRules.allowsUnclean, electionRules.isForced) = (true, true)
+            if case .elect(let winner) = election(of: key, state, electionRules) { electionRules.winner = winner }
             next = state.settled(isr: state.isr, electionRules)
             guard next.leader != .none else {
                 throw MetadataError(.eligibleLeadersNotAvailable, "No eligible leaders are available for the partition.")
@@ -183,7 +183,7 @@ extension PartitionState {
     /// - Parameter id: in the ISR.
     func led(by id: BrokerID) -> PartitionState {
         var next = self
-        next.leader = id
+        (next.leader, next.election) = (id, ElectionStatus())
         next.leaderEpoch = LeaderEpoch(leaderEpoch.value + 1)
         return next
     }

@@ -76,7 +76,7 @@ package struct MajorityLoss {
             state.isr.contains($0) || state.eligibleLeaders.contains($0)
         }
         next.isr = []
-        next.leader = .none
+        (next.leader, next.election) = (.none, ElectionStatus())
         if state.leader != .none { next.lastKnownLeader = state.leader }
         next.leaderEpoch = LeaderEpoch(state.leaderEpoch.value + Self.leaderEpochMargin)
         if survivors.isEmpty {

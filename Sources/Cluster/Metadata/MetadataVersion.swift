@@ -42,12 +42,17 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case nodeStates = 18
     /// Append times are stored and replicated. Compaction, scans and load measurements store their progress.
     case storedProgress = 19
+    /// Partitions record why their leader was elected, or what their election waits for.
+    case electionReasons = 20
 
-    package static let latest: MetadataVersion = .storedProgress
+    package static let latest: MetadataVersion = .electionReasons
     package static let feature: String = "metadata.version"
 
     /// A reset of the bucket records a `Reupload` for each replicated partition.
     package static let reuploads: MetadataVersion = .balancing
+
+    /// A log directory records which page cache holds its unsynced writes.
+    package static let pageCacheMarkers: MetadataVersion = .electionReasons
 
     /// Brokers forward ListClients.
     package static let clientTelemetry: MetadataVersion = .streamsGroups

@@ -43,6 +43,7 @@ package struct PartitionState: Hashable, Sendable {
     package var leaderEpoch: LeaderEpoch = 0
     package var partitionEpoch: Int32 = 0
     package var recovery: LeaderRecovery = .recovered
+    package var election: ElectionStatus = ElectionStatus()
     package var adding: [BrokerID] = []
     package var removing: [BrokerID] = []
     /// The leader epoch of the last unclean election. Logs that end before it may have to truncate committed records.
@@ -92,6 +93,7 @@ package struct PartitionState: Hashable, Sendable {
         if let value = change.eligibleLeaders { eligibleLeaders = value }
         if let value = change.lastKnownLeader { lastKnownLeader = value }
         if let value = change.recovery { recovery = value }
+        if let value = change.election { election = value }
         if let value = change.replicas { replicas = value }
         if let value = change.directories { directories = value }
         if let value = change.adding { adding = value }
@@ -115,6 +117,7 @@ package struct PartitionChange: Hashable, Sendable {
     package var eligibleLeaders: [BrokerID]?
     package var lastKnownLeader: BrokerID?
     package var recovery: LeaderRecovery?
+    package var election: ElectionStatus?
     package var replicas: [BrokerID]?
     package var directories: [UUID128]?
     package var adding: [BrokerID]?
@@ -149,6 +152,7 @@ package struct PartitionChange: Hashable, Sendable {
         if new.eligibleLeaders != old.eligibleLeaders { eligibleLeaders = new.eligibleLeaders }
         if new.lastKnownLeader != old.lastKnownLeader { lastKnownLeader = new.lastKnownLeader }
         if new.recovery != old.recovery { recovery = new.recovery }
+        if new.election != old.election { election = new.election }
         if new.replicas != old.replicas { replicas = new.replicas }
         if new.directories != old.directories { directories = new.directories }
         if new.adding != old.adding { adding = new.adding }

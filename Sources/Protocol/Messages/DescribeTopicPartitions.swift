@@ -13,13 +13,15 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
     package var topics: [TopicRequest] = []
     package var responsePartitionLimit: Int32 = 2000
     package var cursor: Cursor? = nil
+    package var includeElections: Bool = false
 
     package init() {}
 
-    package init(topics: [TopicRequest] = [], responsePartitionLimit: Int32 = 2000, cursor: Cursor? = nil) {
+    package init(topics: [TopicRequest] = [], responsePartitionLimit: Int32 = 2000, cursor: Cursor? = nil, includeElections: Bool = false) {
         self.topics = topics
         self.responsePartitionLimit = responsePartitionLimit
         self.cursor = cursor
+        self.includeElections = includeElections
     }
 
     @_optimize(none)
@@ -27,7 +29,16 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 2, "DescribeTopicPartitionsRequest.topics")
         self.responsePartitionLimit = try readInt32(frame, &at, "DescribeTopicPartitionsRequest.responsePartitionLimit")
         self.cursor = try readNullableStruct(frame, &at, version: version, "DescribeTopicPartitionsRequest.cursor")
-        try skipTags(frame, &at, "DescribeTopicPartitionsRequest")
+        var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeTopicPartitionsRequest")
+        while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeTopicPartitionsRequest") {
+            switch tag.number {
+            case 9000:
+                self.includeElections = try readBool(frame, &at, "DescribeTopicPartitionsRequest.includeElections")
+            default:
+                at = tag.end
+            }
+            try checkEnd(of: tag, at, "DescribeTopicPartitionsRequest")
+        }
     }
 
     @_optimize(none)
@@ -35,6 +46,9 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
         var size: Int = 5
         size += arraySize(self.topics, version: version, flexible: true)
         size += nullableStructSize(self.cursor, version: version)
+        if self.includeElections {
+            size += taggedFieldSize(9000, byteCount: 1)
+        }
         return size
     }
 
@@ -43,7 +57,13 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
         writeArray(self.topics, out, &at, version: version, flexible: true)
         writeInt32(self.responsePartitionLimit, out, &at)
         writeNullableStruct(self.cursor, out, &at, version: version)
-        writeUVarint(0, out, &at)
+        var tags: UInt32 = 0
+        if self.includeElections { tags += 1 }
+        writeUVarint(tags, out, &at)
+        if self.includeElections {
+            writeTag(9000, byteCount: 1, out, &at)
+            writeBool(self.includeElections, out, &at)
+        }
     }
 
     package struct Cursor: Message {
@@ -203,10 +223,11 @@ package struct DescribeTopicPartitionsResponse: ResponseMessage {
         package var eligibleLeaderReplicas: [Int32]? = nil
         package var lastKnownElr: [Int32]? = nil
         package var offlineReplicas: [Int32] = []
+        package var election: Election = Election()
 
         package init() {}
 
-        package init(errorCode: Int16 = 0, partitionIndex: Int32 = 0, leaderId: Int32 = 0, leaderEpoch: Int32 = -1, replicaNodes: [Int32] = [], isrNodes: [Int32] = [], eligibleLeaderReplicas: [Int32]? = nil, lastKnownElr: [Int32]? = nil, offlineReplicas: [Int32] = []) {
+        package init(errorCode: Int16 = 0, partitionIndex: Int32 = 0, leaderId: Int32 = 0, leaderEpoch: Int32 = -1, replicaNodes: [Int32] = [], isrNodes: [Int32] = [], eligibleLeaderReplicas: [Int32]? = nil, lastKnownElr: [Int32]? = nil, offlineReplicas: [Int32] = [], election: Election = Election()) {
             self.errorCode = errorCode
             self.partitionIndex = partitionIndex
             self.leaderId = leaderId
@@ -216,6 +237,7 @@ package struct DescribeTopicPartitionsResponse: ResponseMessage {
             self.eligibleLeaderReplicas = eligibleLeaderReplicas
             self.lastKnownElr = lastKnownElr
             self.offlineReplicas = offlineReplicas
+            self.election = election
         }
 
         @inline(never)
@@ -229,7 +251,16 @@ package struct DescribeTopicPartitionsResponse: ResponseMessage {
             self.eligibleLeaderReplicas = try readNullableIntegers(frame, &at, flexible: true, "DescribeTopicPartitionsResponse.topics.partitions.eligibleLeaderReplicas")
             self.lastKnownElr = try readNullableIntegers(frame, &at, flexible: true, "DescribeTopicPartitionsResponse.topics.partitions.lastKnownElr")
             self.offlineReplicas = try readIntegers(frame, &at, flexible: true, "DescribeTopicPartitionsResponse.topics.partitions.offlineReplicas")
-            try skipTags(frame, &at, "DescribeTopicPartitionsResponse.topics.partitions")
+            var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeTopicPartitionsResponse.topics.partitions")
+            while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeTopicPartitionsResponse.topics.partitions") {
+                switch tag.number {
+                case 9000:
+                    self.election = try Election(frame, &at, version: version)
+                default:
+                    at = tag.end
+                }
+                try checkEnd(of: tag, at, "DescribeTopicPartitionsResponse.topics.partitions")
+            }
         }
 
         @inline(never)
@@ -240,6 +271,9 @@ package struct DescribeTopicPartitionsResponse: ResponseMessage {
             size += integersSize(self.eligibleLeaderReplicas, flexible: true)
             size += integersSize(self.lastKnownElr, flexible: true)
             size += integersSize(self.offlineReplicas, flexible: true)
+            if self.election != Election() {
+                size += taggedFieldSize(9000, byteCount: self.election.size(version: version))
+            }
             return size
         }
 
@@ -254,7 +288,13 @@ package struct DescribeTopicPartitionsResponse: ResponseMessage {
             writeIntegers(self.eligibleLeaderReplicas, out, &at, flexible: true)
             writeIntegers(self.lastKnownElr, out, &at, flexible: true)
             writeIntegers(self.offlineReplicas, out, &at, flexible: true)
-            writeUVarint(0, out, &at)
+            var tags: UInt32 = 0
+            if self.election != Election() { tags += 1 }
+            writeUVarint(tags, out, &at)
+            if self.election != Election() {
+                writeTag(9000, byteCount: self.election.size(version: version), out, &at)
+                self.election.write(out, &at, version: version)
+            }
         }
     }
 
@@ -304,6 +344,45 @@ package struct DescribeTopicPartitionsResponse: ResponseMessage {
             writeBool(self.isInternal, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
             writeInt32(self.topicAuthorizedOperations, out, &at)
+            writeUVarint(0, out, &at)
+        }
+    }
+
+    package struct Election: Message, Equatable {
+        package var reason: String = ""
+        package var message: String = ""
+        package var awaitedBrokers: [Int32] = []
+
+        package init() {}
+
+        package init(reason: String = "", message: String = "", awaitedBrokers: [Int32] = []) {
+            self.reason = reason
+            self.message = message
+            self.awaitedBrokers = awaitedBrokers
+        }
+
+        @inline(never)
+        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
+            self.reason = try readString(frame, &at, flexible: true, "DescribeTopicPartitionsResponse.topics.partitions.election.reason")
+            self.message = try readString(frame, &at, flexible: true, "DescribeTopicPartitionsResponse.topics.partitions.election.message")
+            self.awaitedBrokers = try readIntegers(frame, &at, flexible: true, "DescribeTopicPartitionsResponse.topics.partitions.election.awaitedBrokers")
+            try skipTags(frame, &at, "DescribeTopicPartitionsResponse.topics.partitions.election")
+        }
+
+        @inline(never)
+        package func size(version: Int16) -> Int {
+            var size: Int = 1
+            size += stringSize(self.reason, flexible: true)
+            size += stringSize(self.message, flexible: true)
+            size += integersSize(self.awaitedBrokers, flexible: true)
+            return size
+        }
+
+        @inline(never)
+        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
+            writeString(self.reason, out, &at, flexible: true)
+            writeString(self.message, out, &at, flexible: true)
+            writeIntegers(self.awaitedBrokers, out, &at, flexible: true)
             writeUVarint(0, out, &at)
         }
     }

@@ -97,8 +97,10 @@ struct ElectionHistoryTests {
                 evidence.add(report, from: broker, at: Instant(nanoseconds: 0), waitMs: 0)
             }
             let entries = evidence.entries(of: key, state, in: image)
-            rules.winner = EvidenceElection(state, entries, starting: [], rules, in: image).winner
-            if rules.winner != nil { state = state.settled(isr: [], rules) }
+            guard case .elect(let winner) = Election(state, entries, starting: [], rules, in: image).decision
+            else { return }
+            rules.winner = winner
+            state = state.settled(isr: [], rules)
         }
 
         private mutating func replicate(to id: BrokerID) {

@@ -76,7 +76,7 @@ struct PartitionTableTests {
         ElectionRules(
             isLive: { id, _ in id != 1 }, isWell: { id, _ in id > 2 }, canStay: { id, _ in id != 1 },
             inSyncMin: 2,
-            allowsUnclean: allowsUnclean, allowsEmptied: allowsUnclean, version: version)
+            allowsUnclean: allowsUnclean, isForced: allowsUnclean, version: version)
     }
 
     @Test(arguments: [false, true], [MetadataVersion.initial, .verifiedStorage])

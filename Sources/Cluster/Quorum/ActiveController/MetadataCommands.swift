@@ -47,7 +47,7 @@ final class MetadataCommands: ControllerPart {
                 throw MetadataError(.staleBrokerEpoch, "The session of broker \(id) has ended.")
             }
             let decision = try state.metadata.decide(command, at: turn.now.timestamp)
-            logElections(decision.records, after: command)
+            ElectionLog(image: state.metadata.image, turn: turn).write(decision.records, after: command)
             proposer.propose(
                 inBatches: decision.records,
                 of: decision.isAtomic ? max(1, decision.records.count) : Controller.recordsPerBatchMax)
@@ -77,35 +77,6 @@ final class MetadataCommands: ControllerPart {
             if now < deadline { starting.append(broker.id) }
         }
         state.metadata.startingBrokers = starting
-    }
-
-    /// Warns of unclean elections, and of the elections on evidence that mean that a replica lost data.
-    private func logElections(_ records: [MetadataRecord], after command: MetadataCommand) {
-        let image = state.metadata.image
-        let notable = records.compactMap { record -> (TopicIDPartition, BrokerID, String)? in
-            guard case .partitionChanged(let key, let change) = record, let leader = change.leader,
-                let old = image.partitions[key]
-            else { return nil }
-            if change.isUncleanElection {
-                return (
-                    key, leader,
-                    "Unclean leader election; committed records may be lost. "
-                        + "So may transaction markers, which can change a transaction's outcome."
-                )
-            }
-            guard case .reportLogs = command else { return nil }
-            if leader == .none { return (key, old.leader, "Demoted a leader that lacks committed records.") }
-            return old.eligibleLeaders.contains(leader)
-                ? nil : (key, leader, "Elected the most complete replica from outside the ELR.")
-        }
-        for (key, id, message) in notable.prefix(20) {
-            turn.log(
-                .warning, message,
-                [
-                    ("topic", image.topic(key.topic)?.name ?? ""), ("partition", "\(key.partition)"),
-                    ("broker.id", "\(id)"),
-                ])
-        }
     }
 }
 

@@ -104,6 +104,13 @@ struct ClusterReport {
         facts.balance = balance?.findings ?? []
         facts.metadataVersion = image.metadataVersion.rawValue
         for topic in facts.topics.keys { facts.minInSync[topic] = call.minInSyncReplicas(of: topic) }
+        for (name, topic) in facts.topics {
+            guard let id = image.topic(named: name)?.id else { continue }
+            for index in topic.partitions.indices where topic.partitions[index].leader == .none {
+                facts.elections[TopicPartition(topic: name, partition: Int32(index))] =
+                    image.partition(id, Int32(index)).flatMap { ElectionExplanation($0, in: image) }?.message
+            }
+        }
         facts.internalFactors = [
             TopicName.consumerOffsets: configs[InternalTopicProperties.offsetsTopicReplicationFactor],
             TopicName.transactionState: configs[InternalTopicProperties.transactionStateReplicationFactor],

@@ -13,7 +13,8 @@ struct TopicDescribe: ParsableCommand {
         commandName: "describe", abstract: "Show partitions, leaders, offsets and configuration of topics.",
         discussion: """
             Topic configs with default values are shown only with --all-configs. With describe on the cluster, \
-            a tiered topic also shows its local, remote and not yet uploaded bytes.
+            a tiered topic also shows its local, remote and not yet uploaded bytes. A partition without a leader \
+            shows what its election waits for, and one whose leader was chosen by comparing logs shows why.
 
             Examples:
               needletail topic describe orders
@@ -53,14 +54,16 @@ struct TopicDescribe: ParsableCommand {
         // Only the leaders that have just responded are asked.
         let sizes = try TieredSizes(of: starts.keys.filter { tiered.contains($0.topic) }, session)
         let rates = try traffic.read(session, partitionsOf: known)
+        let elections = try session.elections(of: zip(known, shown).filter { !$1.isEmpty }.map(\.0))
         for (name, unsorted) in traffic.sorted(Array(zip(known, shown)), by: { rates?[$0.0] }) {
             let places = traffic.sorted(unsorted) { rates?[$0] }
             let topic = view.topics[name]!
             if underReplicated || unavailable, places.isEmpty { continue }
             if json {
-                print(asJSON(name, topic, places, starts, ends, configs[name] ?? [], sizes, rates))
+                print(asJSON(name, topic, places, starts, ends, configs[name] ?? [], sizes, rates, elections))
             } else {
                 printText(name, topic, places, starts, ends, configs[name] ?? [], sizes, rates)
+                printElections(of: places, elections)
             }
         }
         if failed { throw ExitCode.failure }
@@ -79,6 +82,7 @@ struct TopicDescribe: ParsableCommand {
         configs.contains { $0.name == "remote.storage.enable" && $0.value?.trimmingBlanks.lowercased() == "true" }
     }
 
+    private typealias Election = DescribeTopicPartitionsResponse.Election
     private typealias Config = DescribeConfigsResponse.DescribeConfigsResourceResult
 
     private func configs(_ session: AdminSession, _ names: [String]) throws -> [String: [Config]] {
@@ -137,9 +141,19 @@ struct TopicDescribe: ParsableCommand {
         printTable(rows, indent: 2)
     }
 
+    /// After a restart of the whole cluster, most partitions have one of a few reasons.
+    private func printElections(of places: [TopicPartition], _ elections: [TopicPartition: Election]) {
+        let groups = Dictionary(grouping: places.filter { elections[$0] != nil }) { elections[$0]!.message }
+        for (message, group) in groups.sorted(by: { $0.value[0] < $1.value[0] }) {
+            let others: String = group.count > 1 ? " (and \(count(group.count - 1, "more partition")))" : ""
+            print("  partition \(group[0].partition)\(others) \(message)")
+        }
+    }
+
     private func asJSON(
         _ name: String, _ topic: ClusterView.Topic, _ places: [TopicPartition], _ starts: [TopicPartition: Int64],
-        _ ends: [TopicPartition: Int64], _ configs: [Config], _ sizes: TieredSizes, _ rates: TrafficRates?
+        _ ends: [TopicPartition: Int64], _ configs: [Config], _ sizes: TieredSizes, _ rates: TrafficRates?,
+        _ elections: [TopicPartition: Election]
     ) -> JSON {
         let partitions = places.map { place -> JSON in
             let partition = topic.partitions[Int(place.partition)]
@@ -150,7 +164,10 @@ struct TopicDescribe: ParsableCommand {
                 ("isr", .ints(partition.isr)), ("start", starts[place].map(JSON.int) ?? .null),
                 ("end", ends[place].map(JSON.int) ?? .null),
             ]
-            return JSON.object(fields + sizes.fields(of: place)).adding(traffic.fields(rates?[place]))
+            let election: [(String, JSON)] = elections[place].map {
+                [("election", .object([("reason", .string($0.reason)), ("message", .string($0.message)), ("awaits", .ints($0.awaitedBrokers))]))]
+            } ?? []
+            return JSON.object(fields + election + sizes.fields(of: place)).adding(traffic.fields(rates?[place]))
         }
         return .object([
             ("topic", .string(name)), ("id", .string("\(topic.id)")), ("internal", .bool(topic.isInternal)),

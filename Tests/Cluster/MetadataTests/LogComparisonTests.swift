@@ -4,7 +4,7 @@ import Metadata
 import Testing
 import Vocabulary
 
-struct EvidenceElectionTests {
+struct LogComparisonTests {
     /// All brokers stopped in the order 1, 2, 3. The ELR holds the last `inSyncMin` of them.
     private func outage(inSyncMin: Int = 2, _ more: [(name: String, value: String?)] = []) throws -> Cluster {
         var cluster = try Cluster.replicated([("min.insync.replicas", "\(inSyncMin)")] + more)
