@@ -41,6 +41,10 @@ package struct FeatureRange: Hashable, Sendable {
     ]
     /// Registered by a broker whose configuration file cordons all its log directories. It has no level to finalize.
     package static let staticCordon: FeatureRange = FeatureRange(name: "needletail.static.cordon", min: 0, max: 0)
+    /// Registers `write.caching` as the broker's configuration file has it. It has no level to finalize either.
+    package static func staticWriteCaching(_ isOn: Bool) -> FeatureRange {
+        FeatureRange(name: "needletail.static.write.caching." + (isOn ? "on" : "off"), min: 0, max: 0)
+    }
     /// Voters can always be added and removed (KIP-853), so the level is always 1, and is not stored.
     package static let kraft: FeatureRange = FeatureRange(name: "kraft.version", min: 0, max: 1)
     /// See `ClusterImage.reportsEligibleLeaders`.
@@ -96,6 +100,9 @@ package struct BrokerRegistration: Hashable, Sendable {
 
     /// May lead and be in sync.
     package var isActive: Bool { !isFenced && !isShuttingDown }
+
+    /// Nil for a broker of an older release.
+    package var staticWriteCaching: Bool? { [true, false].first { features.contains(.staticWriteCaching($0)) } }
 
     package func endpoint(_ listener: String) -> BrokerEndpoint? { endpoints.first { $0.name == listener } }
 

@@ -1,11 +1,14 @@
 import BrokerRuntime
+import Configuration
+import CoreProperties
 import HashTreeCollections
 import Metadata
 import Partitions
 import Vocabulary
 
 /// Suspends this broker's default of `write.caching=true` while a running broker lacks it. That broker, as a leader,
-/// would wait for fsyncs that this one never makes. Only the other broker knows its file, so it is asked.
+/// would wait for fsyncs that this one never makes. Brokers register their file's value; one of an older
+/// release is polled.
 package final class CachingAgreement {
     private static let intervalMs: Int64 = 500
 
@@ -23,11 +26,23 @@ package final class CachingAgreement {
         guard loop.configs.wantsWriteCaching, loop.now >= nextRound else { return }
         nextRound = loop.now.adding(milliseconds: Self.intervalMs)
         fsyncing = fsyncing.filter { loop.image.brokers[$0]?.isFenced == false }
-        apply()
         for broker in loop.image.brokersByID
         where broker.id != loop.nodeID && !broker.isFenced && !broker.endpoints.isEmpty {
-            if asking.insert(broker.id).inserted { ask(broker.id) }
+            if let caches = cachesByDefault(broker) {
+                if caches { fsyncing.remove(broker.id) } else { fsyncing.insert(broker.id) }
+            } else if asking.insert(broker.id).inserted {
+                ask(broker.id)
+            }
         }
+        apply()
+    }
+
+    private func cachesByDefault(_ broker: BrokerRegistration) -> Bool? {
+        guard let value = broker.staticWriteCaching else { return nil }
+        let setting: Setting<Bool> = TopicProperties.writeCaching
+        return EffectiveConfigs(
+            image: loop.image, broker: broker.id, staticProperties: [setting.name: "\(value)"],
+            catalogues: loop.broker.config.catalogues)[setting]
     }
 
     private func ask(_ id: BrokerID) {
