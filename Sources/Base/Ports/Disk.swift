@@ -65,7 +65,10 @@ package protocol Disk: AnyObject, Sendable {
     var isSyncAllReliable: Bool { get }
     /// Waits for the write-back of the file, or with nil of all files, and forgets its errors, which an earlier process may have
     /// left. Only for recovery, which must then write again whatever it does not know to be durable.
-    func discardWriteErrors(of file: FileID?)
+    /// - Returns: false if it found an error.
+    @discardableResult func discardWriteErrors(of file: FileID?) -> Bool
+    /// Changes whenever writes that were not synced may be gone: with each boot, and each mount of the file system. Nil: unknown.
+    var pageCacheID: String? { get }
     /// Evicts the clean pages that overlap the range, so that the next read shows what the disk has.
     func dropCache(_ file: FileID, in range: Range<Int64>)
     func space() throws(DiskError) -> DiskSpace
@@ -87,7 +90,8 @@ extension Disk {
     package func reclaim(_ byteCount: Int64) {}
     package func startWriteBack(_ file: FileID, at position: Int64, count: Int) {}
     package func releaseDescriptor(of file: FileID) {}
-    package func discardWriteErrors(of file: FileID?) {}
+    package func discardWriteErrors(of file: FileID?) -> Bool { true }
+    package var pageCacheID: String? { nil }
     package func dropCache(_ file: FileID, in range: Range<Int64>) {}
     package func restrictAccess(_ directory: String) {}
 }

@@ -45,7 +45,11 @@ package struct BrokerLifecycle {
             rack: config.rack,
             directories: opened.filter { $0.directory != nil && !$0.isMetadataOnly }.map(\.disk.directoryID)
                 .sorted(),
-            features: FeatureRange.served + (isCordonedByFile(opened) ? [FeatureRange.staticCordon] : []),
+            features: FeatureRange.served + (isCordonedByFile(opened) ? [FeatureRange.staticCordon] : [])
+                + [
+                    FeatureRange.staticWriteCaching(
+                        config.effective(in: ClusterImage())[TopicProperties.writeCaching])
+                ],
             startsFenced: !config.quorum.isAlone,
             stoppedCleanly: opened.allSatisfy(\.wasClean))
         loop.post(.quorum(QuorumRequest.join(registration)))
@@ -155,17 +159,9 @@ package struct BrokerLifecycle {
     /// The logs of this directory of which the next start must know again that they may have lost cached writes.
     private func lostCaches(in index: Int) -> CachingMarkers.Lists {
         if loop.phase == .registering { return loop.directories[index].directory?.lostCaches ?? [:] }
-        // A log may have moved here from another directory.
-        let all = loop.directories.compactMap(\.directory)
-        let crashed = Set(all.filter { !$0.wasClean }.flatMap(\.cachingTopics))
         var lists: CachingMarkers.Lists = [:]
-        for partition in loop.schedule.partitions(in: index) {
-            let (topic, number) = (partition.topicID, partition.id.partition)
-            let isSuspect =
-                crashed.contains(topic) || all.contains { $0.lostCaches[topic]?.contains(number) == true }
-            if isSuspect, partition.isUnconfirmedCandidate(on: loop.nodeID, in: loop.image) {
-                lists[topic, default: []].insert(number)
-            }
+        for partition in loop.unconfirmedCaches where loop.directories.index(of: partition.disk) == index {
+            lists[partition.topicID, default: []].insert(partition.id.partition)
         }
         return lists
     }

@@ -45,6 +45,8 @@ package final class ControlEnvironment {
     package var brokerEpoch: Int64 = -1
     package var phase: Phase = .registering
     package var isStopped: Bool = false
+    /// The replicas that may have lost cached writes before this start. Set by `LostReplicas`.
+    var lostCaches: Set<TopicIDPartition> = []
     /// Set by `CachingAgreement`.
     var mayCacheByDefault: Bool = true
     package private(set) var configs: TopicConfigs
@@ -80,6 +82,11 @@ package final class ControlEnvironment {
             to: configs[ReplicationProperties.alterLogDirsIOMaxBytesPerSecond])
         directories.cordon(configs[LogProperties.cordonedLogDirs])
         for observer in observers { observer.configChanged() }
+    }
+
+    /// Those of `lostCaches` that an election could still rely on.
+    var unconfirmedCaches: [Partition] {
+        lostCaches.compactMap(schedule.partition).filter { $0.isUnconfirmedCandidate(on: nodeID, in: image) }
     }
 
     package func observeMetadata(_ observer: any MetadataObserver) { observers.append(observer) }

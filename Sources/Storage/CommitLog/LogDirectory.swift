@@ -44,6 +44,8 @@ package final class LogDirectory: Sendable {
     package let identity: DirectoryIdentity
     /// The broker before us stopped cleanly. Its marker is gone by now.
     package let wasClean: Bool
+    /// The broker before this one was killed, and the page cache has kept its writes. See `PageCacheMarker`.
+    package let keptPageCache: Bool
     /// It had no identity before it was opened.
     package let isNew: Bool
     /// Sentences for the operator's log.
@@ -65,8 +67,9 @@ package final class LogDirectory: Sendable {
 
     private init(
         disk: any Disk, identity: DirectoryIdentity, isNew: Bool, wasClean: Bool, warnings: [String], checkpoints: Checkpoints,
-        epochFile: StorageEpochFile?, entries: [DirectoryEntry], lostCaches: CachingMarkers.Lists
+        epochFile: StorageEpochFile?, entries: [DirectoryEntry], lostCaches: CachingMarkers.Lists, keptPageCache: Bool
     ) {
+        self.keptPageCache = keptPageCache
         self.lostCaches = lostCaches
         self.disk = disk
         self.identity = identity
@@ -139,6 +142,7 @@ package final class LogDirectory: Sendable {
             let entries = try disk.list("")
             for entry in entries where entry.isDirectory { checkpoints.savedTails.load(entry.name, from: disk) }
             let wasClean = disk.exists(cleanMarker)
+            let keptPageCache = entries.contains { $0.name == PageCacheMarker.fileName } ? try PageCacheMarker.take(from: disk) : false
             // `syncfs`, which only directories with many logs use, would report the failure that stopped the last process.
             if !wasClean, entries.count(where: \.isDirectory) > 32 { disk.discardWriteErrors(of: nil) }
             try checkpoints.space.releaseReserveIfFull(atStart: true)
@@ -150,7 +154,7 @@ package final class LogDirectory: Sendable {
             return LogDirectory(
                 disk: disk, identity: found ?? identity, isNew: found == nil, wasClean: wasClean, warnings: warnings,
                 checkpoints: checkpoints, epochFile: epochFile, entries: entries,
-                lostCaches: wasClean ? try CachingMarkers.listed(in: entries, on: disk) : [:])
+                lostCaches: wasClean ? try CachingMarkers.listed(in: entries, on: disk) : [:], keptPageCache: keptPageCache && !wasClean)
         } catch {
             throw .disk(error)
         }
@@ -206,12 +210,14 @@ package final class LogDirectory: Sendable {
             durableOffset: completion.withLock { $0?.durableOffsets[.init(partition: partition, topicID: topicID)] }, clean: wasClean)
         start.mayHaveHole = hasUnreportedLoss
         start.cachesWrites = !wasClean && cachingTopics.contains(topicID)
+        start.keptPageCache = keptPageCache
         return start
     }
 
     /// All logs are closed and the checkpoints written: the last act of a clean stop.
     package func markClean(lostCaches: CachingMarkers.Lists = [:]) throws(DiskError) {
         try CachingMarkers.reduce(to: lostCaches, on: disk)
+        if disk.exists(PageCacheMarker.fileName) { try disk.remove(PageCacheMarker.fileName) }
         // What the journal has is in the logs by now, and other programs may change these before we see them again.
         try stopExpectingJournal()
         try disk.remove(JournalReference.fileName)

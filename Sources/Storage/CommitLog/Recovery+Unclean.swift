@@ -240,6 +240,8 @@ extension Recovery {
             }
         }
         try rewrite(segment, from: durableBytes, hasGrown: next != nil || position > checkpointedBytes)
+        // The replica will vouch for these bytes, and only an fsync shows that the disk takes them.
+        if start.cachesWrites, start.keptPageCache, position > durableBytes { mustSync.append(.file(segment.log)) }
         if index < log.segments.count - 1 {
             try log.indexes.seal(segment)
             log.store.syncs.add(segment.log)

@@ -19,6 +19,8 @@ package struct RecoveryStart: Equatable, Sendable {
     package var backupEnd: Offset = 0
     /// The topic has `write.caching`, or had it at the crash.
     package var cachesWrites = false
+    /// The process was killed, so the cached writes are there unless their write-back has failed.
+    package var keptPageCache: Bool = false
     /// The journal's replay may have extended a shortened segment, and left zeros below the recovery point.
     var mayHaveHole: Bool = false
     /// A release that recorded no removals may have compacted the log, even if its policy is now `delete`.

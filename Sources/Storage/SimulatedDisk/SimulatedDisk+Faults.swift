@@ -14,6 +14,7 @@ extension SimulatedDisk {
             if kind == .power {
                 var stream = SeededGenerator(seed: seed)
                 state.losePower(using: &stream)
+                state.powerLosses += 1
             }
         }
     }

@@ -39,6 +39,7 @@ package final class SimulatedDisk: Disk {
         var total: Int64 = 1 << 40
         /// How often the machine has stopped: syncs that were under way then never end.
         var crashes = 0
+        var powerLosses: Int = 0
         /// Counts syncs of directories by their begin; per directory, the latest that ended.
         var directorySyncs = 0
         var directorySynced: [String: Int] = [:]
@@ -60,6 +61,8 @@ package final class SimulatedDisk: Disk {
         self.name = name
         self.isSyncAllReliable = isSyncAllReliable
     }
+
+    package var pageCacheID: String? { "boot \(peek { $0.powerLosses })" }
 
     /// Locks, and types the throw: `Mutex.withLock` passes the body's error type on.
     func with<R: Sendable>(_ body: (inout sending State) throws(DiskError) -> sending R) throws(DiskError)

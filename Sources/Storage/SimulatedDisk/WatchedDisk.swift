@@ -74,7 +74,8 @@ package final class WatchedDisk<Watched: Disk>: Disk {
         tell(.sync)
         try disk.syncAll()
     }
-    package func discardWriteErrors(of file: FileID?) { disk.discardWriteErrors(of: file) }
+    package func discardWriteErrors(of file: FileID?) -> Bool { disk.discardWriteErrors(of: file) }
+    package var pageCacheID: String? { disk.pageCacheID }
     package func dropCache(_ file: FileID, in range: Range<Int64>) { disk.dropCache(file, in: range) }
     package func space() throws(DiskError) -> DiskSpace { try disk.space() }
 }

@@ -12,6 +12,7 @@ from kafka.admin import KafkaAdminClient
 from Support.broker import eventually, needletail
 from Support.cluster import SHORT_WAITS
 from Support.faults.faulty_cluster import preload_faults, set_fault
+from Support.faults.volumes import lose_page_cache
 from Support.formats.wire import PRODUCE, Connection, batch, produce_body
 from Support.servers.split_cluster import SplitCluster
 
@@ -42,10 +43,6 @@ def markers(server):
     return list(server.log_dirs[0].glob(".caches-writes.*"))
 
 
-def lose_page_cache(server):
-    min(server.partition_directory("t").glob("*.log")).write_bytes(b"")
-
-
 @pytest.mark.parametrize("change", ["off-before-restart", "off-after-restart", "off-in-files", "empty-replica"])
 def test_a_leader_that_lost_power_is_not_elected_alone(cluster, change):
     first, second, third = cluster.brokers
@@ -56,7 +53,7 @@ def test_a_leader_that_lost_power_is_not_elected_alone(cluster, change):
     second.kill()
     eventually(lambda: cluster.topics()["t"][0].isrs == [2], 60)
     first.kill()
-    lose_page_cache(first)
+    lose_page_cache(first, "t")
     first.properties["write.caching"] = second.properties["write.caching"] = "false"
     if change == "off-before-restart":
         switch(third, "false")
@@ -92,7 +89,7 @@ def test_replicas_that_all_lost_power_elect_a_leader(cluster):
     cluster.crash(first, second)
     switch(third, "false")
     for server in first, second:
-        lose_page_cache(server)
+        lose_page_cache(server, "t")
         server.start(60)
     cluster.wait_in_sync(90)
     cluster.write("t", {0: [b"later"]})
@@ -108,7 +105,7 @@ def test_a_clean_restart_remembers_a_crash_only_for_the_partitions_that_still_wa
     second.kill()
     eventually(lambda: cluster.topics()["t"][0].isrs == [2], 60)
     first.kill()
-    lose_page_cache(first)
+    lose_page_cache(first, "t")
     first.start(60)
     eventually(lambda: len(cluster.topics()["t"][1].isrs) == 2, 60)
     cluster.write("t", {1: [b"other"]})
@@ -144,7 +141,7 @@ def test_two_of_three_elect_a_leader_after_caching_was_turned_off(cluster):
     second.kill()
     eventually(lambda: cluster.topics()["t"][0].isrs == [2], 60)
     first.kill()
-    lose_page_cache(first)
+    lose_page_cache(first, "t")
     second.start(60)
     switch(second, "false")
     first.start(60)
@@ -170,8 +167,10 @@ def test_an_election_waits_for_a_recovering_replica_but_not_for_ever(cluster, ha
         third.launch()
         eventually(lambda: fcntl.fcntl(segment, fcntl.F_GETLEASE) != fcntl.F_WRLCK, 60)
         for server in first, second:
-            if not hangs:
-                lose_page_cache(server)
+            if hangs:
+                (server.log_dirs[0] / ".page-cache").unlink(missing_ok=True)
+            else:
+                lose_page_cache(server, "t")
             server.start(60)
         if hangs:
             eventually(lambda: cluster.topics(first)["t"][0].leader != -1, 30)

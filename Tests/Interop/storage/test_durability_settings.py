@@ -1,12 +1,14 @@
 """Mistakes with `write.caching` and `log.journal.dirs`."""
 
+import re
 import time
 from contextlib import closing
 
 import pytest
 
 from Support.broker import Broker, eventually, needletail
-from Support.cluster import SHORT_WAITS, logged
+from Support.cluster import SHORT_WAITS, http_get, logged
+from Support.faults.volumes import lose_page_cache
 from Support.servers.split_cluster import SplitCluster
 
 
@@ -20,6 +22,7 @@ def test_writes_continue_while_only_the_followers_have_write_caching(new_cluster
     for _ in range(5):
         cluster.write("t", {0: [b"value"]})
     assert all(logged(server, "fsyncs despite write.caching") for server in followers)
+    assert not re.search(r'_count{api="describe_?configs"} [1-9]', http_get(leader, "/metrics")[1]), "the followers poll the leader"
     needletail("config", "set", "--broker", "1", "write.caching=true", "--bootstrap", leader.bootstrap)
     eventually(lambda: all(logged(server, "All running brokers have write.caching") for server in followers), 60)
 
@@ -63,7 +66,7 @@ def test_a_caching_replica_that_returns_late_gets_time_to_report(new_cluster):
     cluster.write("t", {0: [b"value"]})
     first, second, _ = cluster.servers
     cluster.crash(first, second)
-    min(first.partition_directory("t").glob("*.log")).write_bytes(b"")  # As after a power loss.
+    lose_page_cache(first, "t")
     first.start(60)
     time.sleep(5)  # Longer than the election's wait.
     second.start(60)
@@ -84,7 +87,7 @@ def test_a_caching_leader_that_lost_power_is_not_elected_alone(tmp_path, broker_
         second.kill()
         eventually(lambda: cluster.topics()["t"][0].isrs == [2], 60)
         first.kill()
-        min(first.partition_directory("t").glob("*.log")).write_bytes(b"")
+        lose_page_cache(first, "t")
         first.start(60)
         time.sleep(11)  # Longer than the election's wait.
         second.start(60)

@@ -54,6 +54,19 @@ def test_records_served_after_a_failed_write_back_survive_a_reboot(volume, make_
     assert value in segment.read_bytes()
 
 
+def test_the_page_cache_marker_changes_with_a_remount_and_not_with_a_kill(volume, make_broker):
+    broker = make_broker(log_dirs=[volume.path / "data"], **SMALL)
+    create_topic(broker.bootstrap, "t", **{"write.caching": "true"})
+    marker, seen = volume.path / "data/.page-cache", []
+    for remounts in False, True, False:
+        seen.append(eventually(lambda: marker.exists() and marker.read_text(), what="the marker"))
+        broker.kill()
+        if remounts:
+            volume.remount()
+        broker.start()
+    assert seen[0] == seen[1] != seen[2]
+
+
 @pytest.mark.parametrize("is_restarted", [False, True])
 def test_retention_frees_a_volume_without_a_free_block(volume, make_broker, tmp_path, is_restarted):
     eager = {"log.retention.check.interval.ms": 100, "replica.high.watermark.checkpoint.interval.ms": 100}

@@ -100,6 +100,10 @@ int nt_unlock_file(int fd);
 /// cannot.
 int nt_open_direct(const char *path);
 
+/// Writes the ids of this boot and of the mount of the descriptor's file system as text. Returns the length, or -1 if
+/// the kernel has no id that it does not reuse.
+int nt_page_cache_id(int fd, void *text, size_t size);
+
 /// Writes that go on by themselves (io_uring). One thread uses it.
 typedef struct nt_ring nt_ring;
 /// NULL with errno where the kernel has none or forbids it, and with EOPNOTSUPP before Linux 5.17.
@@ -119,7 +123,8 @@ void nt_ring_wait(nt_ring *ring);
 /// Returns 0 before Linux 6.15. Otherwise writes are only queued from now on, and `nt_ring_poll` replaces the descriptor.
 int nt_ring_begin_polling(nt_ring *ring);
 #define NT_RING_SENDS 32
-/// Queues a send that does not wait for the socket. `slot` is below NT_RING_SENDS.
+/// Queues a send that does not wait for the socket. `slot` is below NT_RING_SENDS. The bytes must stay until
+/// the next call that submits has returned, which waits for the send's completion.
 void nt_ring_send(nt_ring *ring, int fd, const void *bytes, size_t count, int slot);
 /// After the submission: how many bytes the socket took, which is 0 after an error.
 int nt_ring_sent(const nt_ring *ring, int slot);

@@ -1,5 +1,6 @@
 import BrokerRuntime
 import CommitLog
+import Metadata
 import Partitions
 import Ports
 import Vocabulary
@@ -18,6 +19,7 @@ package final class CachingRecorder {
     private var pending: [Int: [TopicID: Bool]] = [:]
     private var writing: Set<Int> = []
     private var hasReadMarkers: Bool = false
+    private var hasMarkedPageCache: Bool = false
 
     package init(loop: ControlEnvironment, topics: HostedTopics, disks: DiskMonitor) {
         (self.loop, self.topics, self.disks) = (loop, topics, disks)
@@ -28,6 +30,7 @@ package final class CachingRecorder {
         if changed.isEmpty { return }
         for id in changed { note(id) }
         write()
+        markPageCache()
     }
 
     /// Call only while the broker serves. Before that, the controller may not know of the losses.
@@ -47,6 +50,23 @@ package final class CachingRecorder {
             enqueue(id, isMarked: false)
         }
         write()
+        markPageCache()
+    }
+
+    /// Waits for the replicas that an earlier crash may have shortened. After a kill they would pass for complete.
+    private func markPageCache() {
+        guard !hasMarkedPageCache, !marked.isEmpty, loop.phase == .serving,
+            loop.image.metadataVersion >= .pageCacheMarkers, loop.unconfirmedCaches.isEmpty
+        else { return }
+        hasMarkedPageCache = true
+        for disk in loop.directories.filter({ !$0.isOffline }).map(\.disk) {
+            loop.work.run(in: .maintenance(disk)) {
+                Result { () throws(DiskError) in try PageCacheMarker.set(on: disk.disk) }
+            } completion: { [unowned self] outcome in
+                guard case .failure(let error) = outcome else { return }
+                if error.isResourceShortage { hasMarkedPageCache = false } else { disks.failed(disk, error) }
+            }
+        }
     }
 
     private func isSettled(_ partition: Partition?, upTo end: Offset) -> Bool {

@@ -13,15 +13,6 @@ struct LogReporter {
     private static let retryMs: Int64 = 50
     private static let batchSize: Int = 1000
 
-    private struct Loss {
-        /// The high watermark before the loss.
-        var highWatermark: Offset
-        /// Nothing of the log is left.
-        var isTotal: Bool
-        var hasDroppedTail: Bool = false
-        var hadCachedWrites: Bool = false
-    }
-
     private let broker: BrokerID
     private var watched: Set<TopicIDPartition> = []
     /// Watched, and not reported since their last change.
@@ -29,7 +20,7 @@ struct LogReporter {
     /// The leader epochs in which replicas refused to truncate.
     private var refusals = [TopicIDPartition: LeaderEpoch]()
     /// Reported until the replica is in the ISR again. The recorded leader may have lost its log too.
-    private var losses = [TopicIDPartition: Loss]()
+    private var losses = [TopicIDPartition: ReplicaLoss]()
     private var nextRound = Instant(nanoseconds: 0)
     private var requestsInFlight: Int = 0
 
@@ -64,16 +55,16 @@ struct LogReporter {
     }
 
     mutating func noteLoss(of key: TopicIDPartition, highWatermark: Offset, isTotal: Bool) {
-        losses[key] = Loss(highWatermark: highWatermark, isTotal: isTotal)
+        losses[key] = ReplicaLoss(highWatermark: highWatermark, isTotal: isTotal)
     }
 
     mutating func noteCachedWrites(of key: TopicIDPartition) {
-        losses[key, default: Loss(highWatermark: 0, isTotal: false)].hadCachedWrites = true
+        losses[key, default: ReplicaLoss(highWatermark: 0, isTotal: false)].hadCachedWrites = true
     }
 
     /// The log has not been in the ISR since this or an earlier run of the broker saved it, or its tail.
     mutating func noteUnfinishedCopy(of key: TopicIDPartition, mayBeTornWrite: Bool) {
-        var loss = losses[key] ?? Loss(highWatermark: 0, isTotal: false)
+        var loss = losses[key] ?? ReplicaLoss(highWatermark: 0, isTotal: false)
         if mayBeTornWrite { loss.hasDroppedTail = true } else { loss.isTotal = true }
         losses[key] = loss
     }
@@ -119,24 +110,13 @@ struct LogReporter {
         var reports: [LogReport] = []
         for key in keys.sorted() {
             guard let state = stateToReport(of: key, in: image) else { continue }
-            let former = losses[key]?.highWatermark ?? 0
             if corrupt.contains(key) {
                 reports.append(
                     LogReport(
                         partition: key, leaderEpoch: state.leaderEpoch, condition: .corrupt, end: 0,
-                        highWatermark: former, epochs: []))
+                        highWatermark: losses[key]?.highWatermark ?? 0, epochs: []))
             } else if var report = replica(key)?.logReport(in: state.leaderEpoch) {
-                if report.condition == .restarted {
-                    report.highWatermark = max(report.highWatermark, former)
-                    if losses[key]?.hasDroppedTail == true {
-                        report.condition =
-                            image.metadataVersion >= .retainedPoints ? .droppedTail : .refilling
-                    }
-                    if losses[key]?.hadCachedWrites == true, image.metadataVersion >= .cachingReports {
-                        report.condition = .lostCache
-                    }
-                    if losses[key]?.isTotal == true { report.condition = .refilling }
-                }
+                losses[key]?.amend(&report, at: image.metadataVersion)
                 if refusals[key] != nil { report.condition = .refusedTruncation }
                 if image.metadataVersion >= .balancing, let remote = image.remote[key] {
                     report.start = max(remote.start, replica(key)?.reader?.startOffset ?? 0)

@@ -179,9 +179,16 @@ package final class PosixDisk: Disk {
         }
     }
 
-    package func discardWriteErrors(of file: FileID?) {
-        guard let file else { return _ = nt_syncfs(rootDescriptor) }
-        try? withDescriptor(file, "sync_file_range") { descriptor throws(DiskError) in _ = nt_await_write_back(descriptor) }
+    @discardableResult
+    package func discardWriteErrors(of file: FileID?) -> Bool {
+        guard let file else { return nt_syncfs(rootDescriptor) == 0 }
+        return (try? withDescriptor(file, "sync_file_range") { descriptor throws(DiskError) in nt_await_write_back(descriptor) }) == 0
+    }
+
+    package var pageCacheID: String? {
+        var text = [UInt8](repeating: 0, count: 128)
+        let count = Int(nt_page_cache_id(rootDescriptor, &text, text.count))
+        return count > 0 ? String(decoding: text.prefix(count), as: UTF8.self) : nil
     }
 
     package func space() throws(DiskError) -> DiskSpace {

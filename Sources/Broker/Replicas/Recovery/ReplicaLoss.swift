@@ -1,0 +1,25 @@
+package import Metadata
+package import Vocabulary
+
+/// What a replica knows that it has lost, or may have lost.
+package struct ReplicaLoss: Hashable {
+    /// The high watermark before the loss.
+    package var highWatermark: Offset
+    /// Nothing of the log is left.
+    package var isTotal: Bool
+    package var hasDroppedTail: Bool = false
+    package var hadCachedWrites: Bool = false
+
+    package init(highWatermark: Offset, isTotal: Bool) {
+        (self.highWatermark, self.isTotal) = (highWatermark, isTotal)
+    }
+
+    /// The loss no longer counts once the replica has been in the ISR again.
+    package func amend(_ report: inout LogReport, at version: MetadataVersion) {
+        guard report.condition == .restarted else { return }
+        report.highWatermark = max(report.highWatermark, highWatermark)
+        if hasDroppedTail { report.condition = version >= .retainedPoints ? .droppedTail : .refilling }
+        if hadCachedWrites, version >= .cachingReports { report.condition = .lostCache }
+        if isTotal { report.condition = .refilling }
+    }
+}
