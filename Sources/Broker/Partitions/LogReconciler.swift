@@ -44,6 +44,21 @@ extension Partition {
         package fileprivate(set) var isRefused = false
         /// The directory that holds a copy, or why there is none.
         package fileprivate(set) var saved: Result<String, LogError>?
+        package var mustBeRefused: Bool {
+            committedCount > 0 && !isUnclean && !Canary.truncatesCommitted.isChosen
+        }
+
+        /// - Parameter missingFrom: the leader lacks the records from here on. It sends earlier ones again.
+        /// - Parameter epochs: of the log's last record, of the leader, and of the partition's last such elections.
+        package init(
+            of offsets: Range<Offset>, missingFrom: Offset, highWatermark: Offset,
+            epochs: (last: LeaderEpoch, leader: LeaderEpoch, unclean: LeaderEpoch?, unverified: LeaderEpoch?)
+        ) {
+            (self.offsets, self.highWatermark) = (offsets, highWatermark)
+            committedCount = max(0, highWatermark - max(offsets.lowerBound, missingFrom))
+            isUnclean = epochs.last > epochs.leader || epochs.unclean.map { epochs.last < $0 } ?? false
+            followsUnverifiedElection = epochs.unverified.map { epochs.last < $0 } ?? false
+        }
     }
 
     package struct Adjusted: Sendable {
@@ -85,7 +100,7 @@ private struct LogReconciler {
         // After a crash the checkpointed high watermark is seconds old, so more may be committed than is known.
         let isUnverified = keepsCommitted && !partition.withState { $0.membership.hasBeenInSync }
         if let lost = result.truncation, lost.mayBeAcknowledged || isUnverified {
-            if keepsCommitted, lost.committedCount > 0, !lost.isUnclean, !Canary.truncatesCommitted.isChosen {
+            if keepsCommitted, lost.mustBeRefused {
                 result.truncation?.isRefused = true
                 return result
             }
@@ -152,10 +167,8 @@ private struct LogReconciler {
         }
         let lastEpoch = log.reader.history.latestEpoch ?? .unknown
         return Partition.Truncation(
-            offsets: from..<log.endOffset, highWatermark: highWatermark,
-            committedCount: max(0, highWatermark - max(from, missingFrom)),
-            isUnclean: lastEpoch > leaderEpoch || uncleanEpoch.map { lastEpoch < $0 } ?? false,
-            followsUnverifiedElection: unverifiedEpoch.map { lastEpoch < $0 } ?? false)
+            of: from..<log.endOffset, missingFrom: missingFrom, highWatermark: highWatermark,
+            epochs: (lastEpoch, leaderEpoch, uncleanEpoch, unverifiedEpoch))
     }
 
     /// The leader's last epoch in common may have ended here earlier than there.

@@ -21,6 +21,7 @@ struct Simulate: ParsableCommand {
               simulate --seeds 1..100 --set liveness=true
               simulate --canary acknowledgesUnsynced
               simulate --seeds 1..100 --canary acknowledgesUnsynced
+              simulate --elections 6
               simulate --from 1 --minutes 480 --guided pairs.txt
             """)
 
@@ -63,6 +64,10 @@ struct Simulate: ParsableCommand {
             valueName: "name=value"))
     var settings: [String] = []
 
+    @Option(help: ArgumentHelp("Instead of a seed, check every history of one partition's elections with up to this many steps.", valueName: "depth"))
+    var elections: Int?
+    @Option(help: "With --elections, also check this many random, longer histories for each setting.") var walks: Int = 0
+
     @Flag(help: "List the planted bugs and exit.") var canaries = false
 
     func run() throws {
@@ -72,6 +77,7 @@ struct Simulate: ParsableCommand {
         LastWords.arm()
         try PlantedBugs.plant(plant)
         if let canary { return try prove(canary) }
+        if let elections { return try exploreElections(depth: elections) }
         var tally = Tally()
         if let guided {
             try playGuided(by: WordFile(path: guided, option: "--guided"), &tally)
@@ -92,6 +98,17 @@ struct Simulate: ParsableCommand {
             print("failed seeds: \(tally.failed.map(String.init).joined(separator: " "))")
             throw ExitCode(1)
         }
+    }
+
+    private func exploreElections(depth: Int) throws {
+        guard (0...ElectionExplorer.depthMax).contains(depth), walks >= 0 else {
+            throw ValidationError("--elections takes a depth from 0 to \(ElectionExplorer.depthMax), and --walks must not be negative.")
+        }
+        let explorer = ElectionExplorer(depth: depth, walks: walks)
+        let counts: [String] = explorer.elections.sorted { $0.key < $1.key }.map { "\($0.key) \($0.value)" }
+        print("\(explorer.stateCount) states up to depth \(depth); elections: \(counts.joined(separator: ", "))")
+        for (rule, history) in explorer.violations.sorted(by: { $0.key < $1.key }) { print("FAILED: \(rule)\n  \(history)") }
+        if !explorer.violations.isEmpty { throw ExitCode(1) }
     }
 
     /// Without seeds on the command line only the table's seed is tried, so that a stale one fails at once.
