@@ -109,6 +109,9 @@ final class LoopThread<Logic: LoopLogic> {
             settle()
             timeout = endTurn()
             watched.turnEnded()
+            #if SANITIZED
+                PlantedMemoryBug.turnEnded()
+            #endif
         }
         finish()
     }
