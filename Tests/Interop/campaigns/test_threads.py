@@ -53,7 +53,8 @@ class Clients(ExitStack):
         producer = Producer(self._config | {"enable.idempotence": True, "linger.ms": 20 * name})
         while not self._stopping.wait(0.05):
             if len(producer) < 50:
-                self._send(producer, chance, b"%d-%d" % (name, time.monotonic_ns()), chance.choice([*TOPICS]), self.acknowledged)
+                key = b"%d-%d" % (name, time.monotonic_ns())
+                self._send(producer, chance, key, chance.choice([*TOPICS]), self.acknowledged)
             producer.poll(0)
         assert producer.flush(120) == 0
 
@@ -76,7 +77,8 @@ class Clients(ExitStack):
                 producer = None  # Its successor ends the transaction, either way.
 
     def _consume(self, _chance, _name):
-        with Consumer(self._config | {"group.id": "g", "auto.offset.reset": "earliest", "check.crcs": True}) as consumer:
+        config = {"group.id": "g", "auto.offset.reset": "earliest", "check.crcs": True}
+        with Consumer(self._config | config) as consumer:
             consumer.subscribe([*TOPICS])
             while not self._stopping.is_set():
                 assert not [m for m in consumer.consume(100, 0.3) if m.error() and "BAD_MSG" in m.error().name()]

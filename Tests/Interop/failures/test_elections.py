@@ -1,4 +1,4 @@
-"""Elections of partitions whose in-sync replicas have all stopped, and the reasons that they give. Node 1 is the controller."""
+"""Elections after all in-sync replicas have stopped, and their reasons. Node 1 is the controller."""
 
 import json
 import time
@@ -29,7 +29,8 @@ def fill(cluster, replicas, in_sync_min):
 
 
 def election(cluster):
-    return json.loads(cluster.tool("topic", "describe", "t", "--json").splitlines()[0])["partitions"][0].get("election", {})
+    topic = json.loads(cluster.tool("topic", "describe", "t", "--json").splitlines()[0])
+    return topic["partitions"][0].get("election", {})
 
 
 def stop_follower_and_kill_leader(cluster):

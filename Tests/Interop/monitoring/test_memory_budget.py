@@ -7,7 +7,7 @@ import pytest
 from Support.broker import eventually
 from Support.clients.flood import EstablishedClients, Flood, by_purpose
 from Support.cluster import metric
-from Support.formats.share_wire import Client, Topic
+from Support.formats.share_wire import Client, Group, Topic
 from Support.formats.wire import Connection, batch
 
 BUDGET = 64 << 20
@@ -33,9 +33,10 @@ def test_queues_beyond_the_limit_are_refused_at_once_with_the_remedy(new_cluster
     properties = {"share.coordinator.memory.max.bytes": 1 << 20, "share.coordinator.state.topic.num.partitions": 1}
     cluster = new_cluster(1, properties).start()
     topic, client = Topic(cluster, 200), Client(cluster.servers[0].address)
+    Group(cluster).reset(topic, {0: 0})  # Creates the coordinators' topics.
     topics = [{"topicName": topic.name, "partitions": [{"partitionIndex": 0}]}]
-    responses = (client.call("AlterShareGroupOffsets", 0, groupId=f"g{number}", topics=topics) for number in range(1000))
-    refusal = next(response for response in responses if response["errorCode"])
+    responses = (client.call("AlterShareGroupOffsets", 0, groupId=f"g{n}", topics=topics) for n in range(1000))
+    refusal = next(response for response in responses if response["errorMessage"])
     assert refusal["errorCode"] == 15 and "raise share.coordinator.memory.max.bytes" in refusal["errorMessage"]
 
 

@@ -1,6 +1,5 @@
 """Mistakes with `write.caching` and `log.journal.dirs`."""
 
-import re
 import time
 from contextlib import closing
 
@@ -22,7 +21,8 @@ def test_writes_continue_while_only_the_followers_have_write_caching(new_cluster
     for _ in range(5):
         cluster.write("t", {0: [b"value"]})
     assert all(logged(server, "fsyncs despite write.caching") for server in followers)
-    assert not re.search(r'_count{api="describe_?configs"} [1-9]', http_get(leader, "/metrics")[1]), "the followers poll the leader"
+    page = http_get(leader, "/metrics")[1]
+    assert 'api="describeConfigs"' not in page, "the followers poll the leader"
     needletail("config", "set", "--broker", "1", "write.caching=true", "--bootstrap", leader.bootstrap)
     eventually(lambda: all(logged(server, "All running brokers have write.caching") for server in followers), 60)
 

@@ -40,10 +40,15 @@ void __tsan_acquire(void *), __tsan_release(void *);
 #define WRAP(result, name, symbol, ...) \
     __attribute__((swiftcall)) result name(__VA_ARGS__) __asm__(symbol); \
     static __typeof__(name) *real_##name; \
-    __attribute__((constructor)) static void find_##name(void) { if (!(real_##name = dlsym(RTLD_NEXT, symbol))) abort(); } \
+    __attribute__((constructor)) static void find_##name(void) { \
+        if (!(real_##name = dlsym(RTLD_NEXT, symbol))) abort(); \
+    } \
     __attribute__((swiftcall)) result name(__VA_ARGS__)
 
-WRAP(void, lock, HANDLE "9_lockSlowyys6UInt32VF", uint32_t thread, SELF) { real_lock(thread, self); __tsan_acquire(self); }
+WRAP(void, lock, HANDLE "9_lockSlowyys6UInt32VF", uint32_t thread, SELF) {
+    real_lock(thread, self);
+    __tsan_acquire(self);
+}
 WRAP(void, unlock, HANDLE "11_unlockSlowyyF", SELF) { __tsan_release(self); real_unlock(self); }
 WRAP(bool, try_lock, HANDLE "12_tryLockSlowSbyF", SELF) {
     bool is_locked = real_try_lock(self);
@@ -56,7 +61,7 @@ WRAP(bool, try_lock, HANDLE "12_tryLockSlowSbyF", SELF) {
 
 def sanitizer_of(program: str) -> str | None:
     code = Path(program).read_bytes()
-    return next((name for name, mark in (("thread", b"__tsan_init"), ("address", b"__asan_init")) if mark in code), None)
+    return "thread" if b"__tsan_init" in code else "address" if b"__asan_init" in code else None
 
 
 class SanitizedBrokers:

@@ -56,7 +56,7 @@ def fingerprint(directory: Path) -> dict[Path, tuple[int, str]]:
 
 
 def lose_page_cache(server: NeedletailServer, topic: str) -> None:
-    """Leaves a killed broker's files as a power loss can: without the topic's records, and marked by an earlier boot."""
+    """Leaves a killed broker's files as a power loss can: without the topic's records, and from an earlier boot."""
     min(server.partition_directory(topic).glob("*.log")).write_bytes(b"")
     for directory in server.log_dirs:
         (directory / ".page-cache").write_text("an earlier boot")
