@@ -124,7 +124,7 @@ struct Election {
             guard let log = replica.log, replica.kind != .possiblyShort else { return false }
             return log.highWatermark > best.log!.end && (log.epochs.isEmpty || order.isCurrent(log))
         }
-        return isKnown
+        return isKnown && !rules.cachesWrites
             ? .committedRecordsMissing : replicas.count { $0.kind == .empty } > 1 ? .severalLogsLost : nil
     }
 
@@ -159,9 +159,13 @@ struct Election {
         winner.isUnclean =
             switch reason {
             case .confirmed, .oneCompleteMember: false
-            case .allCompared: replicas.contains { $0.kind == .possiblyShort }
+            case .allCompared: rules.cachesWrites || replicas.contains { $0.kind == .possiblyShort }
             default: true
             }
+        // A remounted volume counts only for the operator, and only an unclean election assigns it again.
+        if state.directory(on: best.broker) == ReplicaDirectory.emptied {
+            (winner.isUnclean, winner.reason) = (true, .forced)
+        }
         // The histories have forked, and one must go. Without the mark the follower would refuse again.
         for other in replicas where other.log?.condition == .refusedTruncation && other.broker != best.broker
         {

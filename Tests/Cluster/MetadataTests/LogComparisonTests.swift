@@ -390,4 +390,24 @@ struct LogComparisonTests {
         try cluster.fence(2)
         #expect(try cluster.partition("t").requiredInSync(2) == 2)
     }
+
+    @Test func `with write caching, the high watermark of a lost log does not need the operator`() throws {
+        var cluster = try outage([("write.caching", "true")])
+        try cluster.restart(1, 2, 3)
+        try wipe(3, in: &cluster)
+        try cluster.report(3, [:], committed: 90, .refilling)
+        try cluster.report(1, [0: 50], .lostCache)
+        #expect(try cluster.report(2, [0: 60], .lostCache) == 2)
+        #expect(try cluster.partition("t").uncleanEpoch != nil)
+    }
+
+    @Test func `a remounted volume that wins the operator's election keeps the leadership`() throws {
+        var cluster = try outage(inSyncMin: 1)
+        try cluster.restart(2, 3)
+        try wipe(2, in: &cluster)
+        try cluster.report(2, [0: 100], .refilling)
+        #expect(try cluster.report(3, [0: 50]) == .none)
+        try cluster.run(.electLeaders(nil, unclean: true))
+        #expect(try cluster.partition("t").leader == 2)
+    }
 }
