@@ -54,7 +54,7 @@ package enum QuorumProperties {
     )
     package static let clockJumpHoldMs: Setting<Int64> = .init(
         "clock.jump.hold.ms", 3_600_000, in: .atLeast(0), as: .int,
-        "How long, at most, expiry ignores a jump of the wall clock, or a long outage, on a node that has no other voter to compare with. Needletail only."
+        "How long, at most, expiry ignores a jump of the wall clock on a node that has no other voter to compare with. After a long outage, its deletions wait a quarter of this. Needletail only."
     )
     package static let maxRecordBytesBetweenSnapshots: Setting<Int64> = .init(
         "metadata.log.max.record.bytes.between.snapshots", 20 << 20, in: .atLeast(1),

@@ -26,6 +26,8 @@ struct ClockComparison {
         (self.toleranceMs, self.holdMs, self.lastRun) = (toleranceMs, holdMs, lastRun)
     }
 
+    static func startHoldMs(of jumpHoldMs: Int64) -> Int64 { jumpHoldMs / 4 }
+
     /// A peer read `time` from its wall clock between `sentAt` and `now`.
     /// - Parameter isAgreed: other nodes agree with the peer, so it outvotes this one.
     mutating func add(
@@ -73,15 +75,11 @@ struct ClockComparison {
         return clocks.first { isNear($0, accepted.offset) }
     }
 
-    /// A start before the last run is a jump. A start long after it is far more likely an outage, so it holds back only
-    /// deletions, and scheduled deliveries and timeouts follow the clock.
+    /// A start long after the last run is far more likely an outage than a wrong clock. So it holds back only deletions,
+    /// and only for as long as a time service may need after a boot.
     private mutating func estimateAlone(local: Int64, at now: Instant) -> ClusterClock.Estimate {
-        if let before = lastRun.take() {
-            if local < before {
-                accepted = (before, false)
-            } else if local - before > Self.outageMinMs {
-                outage = (before, now.adding(milliseconds: min(holdMs, local - before)))
-            }
+        if let before = lastRun.take(), local - before > Self.outageMinMs {
+            outage = (before, now.adding(milliseconds: Self.startHoldMs(of: holdMs)))
         }
         var estimate: ClusterClock.Estimate = followJumps(local: local, at: now)
         if let outage, now < outage.until { estimate.withoutOutage = outage.offset }

@@ -147,11 +147,11 @@ package final class HealthExchange: QuorumMonitor {
             let outageMs: Int64 = local - offset
             turn.log(
                 .warning,
-                "The broker was down for long, or its clock is wrong. Retention and expiry leave out that time until the "
+                "The broker was down for long, or its clock is wrong. Deletion by age and compaction wait until the "
                     + "hold ends. If the clock is wrong, correct it before then.",
                 [
                     ("outage.ms", "\(outageMs)"),
-                    ("hold.ms", "\(min(outageMs, broker.config.quorum.clockJumpHoldMs))"),
+                    ("hold.ms", "\(ClockComparison.startHoldMs(of: broker.config.quorum.clockJumpHoldMs))"),
                 ])
         }
         turn.begin(at: Moment(instant: now, timestamp: turn.systemTime))

@@ -14,12 +14,12 @@ package final class LastRunTime: LoopService {
     private static let fileName: String = "last-run-time"
 
     private let loop: ControlEnvironment
-    private let file: ProgressFile
+    private let disks: DiskMonitor
     private var nextSave: Instant
     private var isFirstSave: Bool = true
 
-    package init(loop: ControlEnvironment) {
-        (self.loop, file) = (loop, ProgressFile(Self.fileName, loop: loop))
+    package init(loop: ControlEnvironment, disks: DiskMonitor) {
+        (self.loop, self.disks) = (loop, disks)
         nextSave = loop.now.adding(milliseconds: Self.intervalMs)
     }
 
@@ -36,10 +36,18 @@ package final class LastRunTime: LoopService {
         let now: Moment = loop.turn.now
         // A time in doubt is not stored at once, so that a quick restart does not confirm it.
         guard now.instant >= nextSave || isFirstSave && now.deletionTime == now.timestamp else { return }
-        if now.expiryTime > 0, loop.image.nodesByID.count == 1 {
-            guard file.isLoaded else { return file.load { _ in } }
-            file.save { $0.put(zigzag: now.expiryTime.milliseconds) }
-        }
         (isFirstSave, nextSave) = (false, now.instant.adding(milliseconds: Self.intervalMs))
+        guard now.expiryTime > 0, loop.image.metadataVersion >= .storedProgress,
+            loop.image.nodesByID.count == 1
+        else { return }
+        let (disk, bytes) = (
+            loop.broker.disks[0], ChecksummedFile.encode { $0.put(zigzag: now.expiryTime.milliseconds) }
+        )
+        // Durably, because a power loss is when a clock tends to go wrong.
+        loop.work.run(in: .maintenance(disk)) {
+            Result { () throws(DiskError) in try disk.disk.replaceWhole(Self.fileName, bytes, directory: "") }
+        } completion: { [unowned self] outcome in
+            if case .failure(let error) = outcome, !error.isResourceShortage { disks.failed(disk, error) }
+        }
     }
 }

@@ -19,7 +19,7 @@ package struct HealthFeature: Feature {
     }
 
     package func start(on services: ControlServices) {
-        services.loop.registry.run(LastRunTime(loop: services.loop))
+        services.loop.registry.run(LastRunTime(loop: services.loop, disks: services.disks))
     }
 
     package func addMetrics(to page: inout MetricsPage, now: Moment) {

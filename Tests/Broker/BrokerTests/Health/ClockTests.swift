@@ -104,7 +104,7 @@ struct ClockTests {
 
     @Test func `a sole broker that starts long after its last run holds back deletions, and nothing else`() {
         let node = NodeClock(lastRun: 0)
-        node.run(seconds: 59, own: 30 * day, peers: [], expectsPeers: false)
+        node.run(seconds: 14, own: 30 * day, peers: [], expectsPeers: false)
         #expect(node.error(of: \.deletionTime, own: 30 * day) == 0)
         #expect(node.read(own: 30 * day) == [30 * day, 30 * day])
         node.run(own: 30 * day, peers: [], expectsPeers: false)
@@ -118,9 +118,9 @@ struct ClockTests {
         #expect([restarted, joined].map { $0.error(of: \.deletionTime, own: 0) } == [0, 0])
     }
 
-    @Test func `a sole broker that starts before its last run does not date new records too early`() {
+    @Test func `a sole broker whose fast clock was corrected while it was down uses the new time`() {
         let node = NodeClock(lastRun: 0)
         node.run(own: -30 * day, peers: [], expectsPeers: false)
-        #expect(node.read(own: -30 * day) == [-30 * day, 0])
+        #expect(node.read(own: -30 * day) == [-30 * day, -30 * day])
     }
 }

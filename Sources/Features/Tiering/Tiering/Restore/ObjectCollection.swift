@@ -106,7 +106,7 @@ final class ObjectCollection {
             guard points.count > 1, let newest = points.last else { return next() }
             steps.onDataLoss { _ in next() }.point(newest, at: source.url) { [self] point, _ in
                 let expiry = Timestamp(milliseconds: point.time.milliseconds + retentionMs)
-                if expiry > loop.turn.now.expiryTime, let index = owned.firstIndex(of: source) {
+                if expiry > loop.turn.now.deletionTime, let index = owned.firstIndex(of: source) {
                     owned.removeSubrange(1...index)
                     sourceExpiry = expiry
                 }
