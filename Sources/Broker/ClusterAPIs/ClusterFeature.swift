@@ -1,5 +1,8 @@
 package import BrokerCore
 package import BrokerRuntime
+import HashTreeCollections
+import Metadata
+import Partitions
 package import Requests
 package import Vocabulary
 
@@ -31,6 +34,24 @@ package struct ClusterFeature: Feature {
     }
 
     package func problems(on loop: LoopEnvironment) -> [StatusProblem] {
-        memory.problems(of: loop.broker.config.nodeID, at: loop.now)
+        memory.problems(of: loop.broker.config.nodeID, at: loop.now) + handovers(on: loop)
+    }
+
+    /// The metadata names the new leader from the start, so only this broker can tell. Commands wait for this code.
+    private func handovers(on loop: LoopEnvironment) -> [StatusProblem] {
+        guard loop.now < loop.broker.quorum.lastHandoverAt.adding(milliseconds: 60_000) else { return [] }
+        let topology: Topology = loop.topology
+        let count: Int = topology.byID.values.reduce(0) { sum, topic in
+            sum
+                + topic.partitions.count {
+                    $0.map { $0.isLed && topology.image.partitions[$0.key]?.leader != loop.nodeID } == true
+                }
+        }
+        if count == 0 { return [] }
+        let message: String =
+            "Broker \(loop.nodeID) is handing over \(count) \(count == 1 ? "partition" : "partitions")."
+        return [
+            ("handover_running", message, "Keep it running until the new leaders have copied its records.")
+        ]
     }
 }

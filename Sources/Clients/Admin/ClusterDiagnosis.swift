@@ -53,6 +53,8 @@ package struct ClusterDiagnosis {
         var nodes: Set<Int32> = []
     }
 
+    /// A broker reports it among its problems while its successors copy from it.
+    package static let handoverCode: String = "handover_running"
     package static let noQuorumRemedy =
         "Ask another broker first, since this one may be cut off or stalled. " + noLeaderRemedy
     private static let noLeaderRemedy =
@@ -99,7 +101,8 @@ package struct ClusterDiagnosis {
                 problem.remedy.isEmpty
                 ? "See 'Failures' in docs/operate/tiered-storage.md, or run this command with that broker's older binary, which has the remedy."
                 : problem.remedy
-            problems.append(Finding(code: problem.code, message: problem.message, remedy: remedy))
+            let finding = Finding(code: problem.code, message: problem.message, remedy: remedy)
+            if problem.code == Self.handoverCode { notes.append(finding) } else { problems.append(finding) }
         }
         checkInternalTopics()
         for item in facts.balance {

@@ -84,7 +84,10 @@ package struct StopCheck {
                     remedy: ClusterDiagnosis.noQuorumRemedy)
             ]
         }
-        return obstacles(in: quorum, ids) + partitionObstacles(ids)
+        let handovers: [Finding] = ids.sorted().flatMap { facts.featureProblems[$0] ?? [] }
+            .filter { $0.code == ClusterDiagnosis.handoverCode }
+            .map { Finding(code: $0.code, message: $0.message, remedy: $0.remedy) }
+        return obstacles(in: quorum, ids) + partitionObstacles(ids) + handovers
     }
 
     /// Empty if the node has neither replicas nor a vote.

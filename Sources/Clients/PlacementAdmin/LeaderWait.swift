@@ -1,23 +1,26 @@
 import Admin
 import Client
 import Messages
-package import Vocabulary
+import Vocabulary
 
 extension SurveyConnection {
     /// The metadata names a new leader before its handover has ended. Until then, only the old one may have the last
     /// records that were written with acks=1.
-    /// - Returns: the partitions whose leader has not taken its role in time.
-    package func awaitHandovers(of places: [TopicPartition], withinMs: Int64) throws -> [TopicPartition] {
+    /// - Returns: false if the broker is still handing over after that time, or does not respond.
+    package func awaitHandovers(from id: Int32, withinMs: Int64) throws -> Bool {
         let deadline: Instant = currentTime.adding(milliseconds: withinMs)
-        var pending: [TopicPartition] = places
-        while !pending.isEmpty {
-            try refresh(topics: Set(pending.map(\.topic)).sorted())
-            let results = try OffsetOperations(self).list(
-                pending, at: ListOffsetsRequest.earliest, withinMs: 1500)
-            pending.removeAll { results[$0]?.map(\.offset) != .failure(.broker(.notLeaderOrFollower, nil)) }
-            if currentTime >= deadline { break }
-            if !pending.isEmpty { try pause() }
+        // A broker may apply the change a moment after the one that has shown it.
+        var quietRounds: Int = 0
+        while try refresh(topics: []).brokers[BrokerID(id)] != nil {
+            let request = DescribeClusterRequest(includeStatistics: true)
+            let response = try? callEach(request, to: [.broker(BrokerID(id))], withinMs: 1500)[0].get()
+            let isQuiet: Bool =
+                response?.featureProblems.allSatisfy { $0.code != ClusterDiagnosis.handoverCode } == true
+            quietRounds = isQuiet ? quietRounds + 1 : 0
+            if quietRounds == 2 { break }
+            if !isQuiet, currentTime >= deadline { return false }
+            try pause()
         }
-        return pending
+        return true
     }
 }

@@ -44,15 +44,6 @@ package struct NodeMaintenance {
         try wait(withinMs: withinMs, while: { $0.isr.count > 1 }) { $0.leader.value == id }
     }
 
-    /// - Returns: the partitions whose new leader may still be copying from the node.
-    package func awaitSuccessors(withinMs: Int64) throws -> [TopicPartition] {
-        let view = session.view
-        let hosted = view.sortedTopics.flatMap { view.partitions(of: $0.0) }.filter {
-            view[$0]?.isr.contains(id) == true
-        }
-        return try session.awaitHandovers(of: hosted, withinMs: withinMs)
-    }
-
     /// - Returns: the partitions that prefer the node, and have another leader. It waits only while the node runs.
     package func awaitReturn(withinMs: Int64) throws -> [TopicPartition] {
         try wait(withinMs: withinMs, while: { _ in session.view.brokers[BrokerID(id)] != nil }) {

@@ -274,6 +274,7 @@ def test_an_acks_0_request_waits_for_the_longest_handover_of_its_partitions(new_
             call(old, "AlterMaintenance", 0, nodeId=old.number, durationMs=600_000)
             eventually(lambda: [p.leader for p in cluster.topics(old)["t"]] == [slow.number, fast.number])
             send_without_acks(link, b"held", (0, 1))
+            link.socket.close()
             time.sleep(4.2)  # Other requests are held for 2 s by each leader.
         finally:
             slow.resume()
@@ -311,6 +312,8 @@ def test_a_maintenance_starts_only_once_the_successor_has_every_record(new_clust
             eventually(lambda: cluster.topics(old)["t"][0].leader == other.number)
             time.sleep(1.5)
             assert not done.done()
+            described = call(old, "DescribeCluster", 0, includeStatistics=True)
+            assert [problem["code"] for problem in described["featureProblems"]] == ["handover_running"]
         assert done.result().returncode == 0, done.result().stderr
 
 

@@ -70,7 +70,7 @@ struct ProduceForwarder {
             case .success(let response): merge(response, into: results, of: pending)
             case .failure(let failure): for result in results { reject(result, of: pending, failure) }
             }
-            if pending.acks == 0, retries < Self.retriesMax {
+            if case .success = outcome, pending.acks == 0, retries < Self.retriesMax {
                 for one in batches where pending.results[one.batch.result].error == .notLeaderOrFollower {
                     retry(one, of: pending, rejectedBy: leader, retries: retries + 1)
                 }
@@ -88,14 +88,15 @@ struct ProduceForwarder {
             loop.topology.image.partition(one.batch.topic.id, pending.results[result].index)?.leader ?? .none
         }
         func resend() {
-            guard case let next = leader(), next != .none, !pending.connection.isClosed else { return }
+            guard case let next = leader(), next != .none else { return }
             (pending.results[result].error, pending.results[result].message) = (.none, nil)
             send([one], of: pending, to: next, retries: retries)
         }
         if leader() != former { return resend() }
         pending.beginRemoteWait(byteCount: byteCount)
         loop.timers.schedule(at: loop.now.adding(milliseconds: Self.retryMs)) {
-            resend()
+            // A closed connection's onward connections may be gone by now, and nothing would close a new one.
+            if !pending.connection.isClosed { resend() }
             pending.endRemoteWait(byteCount: byteCount, loop.turn)
             responder.respondIfComplete(pending)
         }

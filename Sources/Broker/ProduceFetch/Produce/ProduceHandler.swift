@@ -121,6 +121,8 @@ package final class ProduceHandler: InPlaceHandler {
     }
 
     private func pause(_ request: InPlaceRequest, _ head: PendingProduce, routes: PeerRoutes?) {
+        // A producer with acks=0 may close at once. Reading that would drop the request.
+        if head.acks == 0 { request.connection.isPaused = true }
         PausedProduce(request, head, for: pausedPartitions, on: loop).wait { [unowned self] request in
             do throws(WireError) {
                 try validateInPool(request, routes: routes)
@@ -143,7 +145,7 @@ package final class ProduceHandler: InPlaceHandler {
         guard pausedPartitions.isEmpty else { return pause(request, draft, routes: routes) }
         let connection = request.connection
         connection.beginAlone()
-        work.run(for: request, on: loop) { [unowned self] in
+        work.run(for: request, on: loop) { [unowned self, acks = draft.acks] in
             // It must not take another route than the requests that are still ahead of it.
             let routes =
                 connection.hasRepliesOutstanding(before: request.sequence)
@@ -157,6 +159,7 @@ package final class ProduceHandler: InPlaceHandler {
             guard pausedPartitions.isEmpty else { return }
             flush()
             connection.endAlone()
+            if acks == 0 { connection.isPaused = false }
             loop.turn.markDirty(connection)
         }
     }

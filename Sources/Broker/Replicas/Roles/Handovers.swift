@@ -19,6 +19,8 @@ struct Handovers {
         let began: Instant
         var next: PartitionState
         var position: Int64 = -1
+        /// Set once the leader is demoted or begins to stop.
+        var deadline: Instant = .distantFuture
     }
 
     private static let checkMs: Int64 = 2
@@ -94,12 +96,12 @@ struct Handovers {
     private func isDemoted(_ id: BrokerID) -> Bool { loop.image.demotions[id]?.impairsService == true }
 
     /// A healthy leader that keeps running waits for as long as its successor advances.
-    private func limitMs(for leader: BrokerID) -> Int64 {
-        if isDemoted(leader) { return Self.demotedWaitMs }
+    private func deadline(for leader: BrokerID) -> Instant {
+        if isDemoted(leader) { return loop.now.adding(milliseconds: Self.demotedWaitMs) }
         let isStopping: Bool =
             loop.image.brokers[leader]?.isShuttingDown == true
             || leader == loop.nodeID && loop.broker.quorum.isStopping
-        return isStopping ? QuorumShared.handoverMaxMs : .max
+        return isStopping ? loop.now.adding(milliseconds: QuorumShared.handoverMaxMs) : .distantFuture
     }
 
     /// The states that may now be applied.
@@ -117,9 +119,11 @@ struct Handovers {
             }
             let ageMs: Int64 = now.milliseconds(since: handover.began)
             let isDone: Bool = progress.isSafe && (!progress.awaitsFollowers || ageMs >= Self.followerWaitMs)
+            let deadline: Instant = min(handover.deadline, self.deadline(for: handover.from))
+            running[key]?.deadline = deadline
+            if handover.from == loop.nodeID { loop.broker.quorum.lastHandoverAt = now }
             let isOverdue: Bool =
-                ageMs >= limitMs(for: handover.from)
-                || now.milliseconds(since: progressedAt[peer] ?? now) >= Self.stallMs
+                now >= deadline || now.milliseconds(since: progressedAt[peer] ?? now) >= Self.stallMs
             guard isDone || isOverdue || !isPlanned(handover.next, from: handover.from) else { continue }
             if progress.risksRecords { warnOfLoss(in: handover) }
             handover.partition.endHandover()

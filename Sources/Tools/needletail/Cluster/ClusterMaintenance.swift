@@ -75,8 +75,7 @@ struct MaintenanceStart: ParsableCommand {
                     "warning: broker \(id) still leads \(abbreviated(led)), because no other replica can take over"
                 )
             }
-            try requireHandovers(
-                try maintenance.awaitSuccessors(withinMs: connection.requestTimeout), from: id)
+            try session.requireHandovers(from: id, withinMs: connection.requestTimeout)
             if json { return print(result(untilMs: untilMs, leads: led.count, [])) }
             print("node \(id) is in maintenance until \(utcText(milliseconds: untilMs))")
         }
@@ -124,9 +123,11 @@ struct MaintenanceEnd: ParsableCommand {
     }
 }
 
-func requireHandovers(_ unfinished: [TopicPartition], from id: Int32) throws {
-    if unfinished.isEmpty { return }
-    throw Failure.failed(
-        "the new leaders of \(abbreviated(unfinished)) are still copying from broker \(id); "
-            + "do not stop it before 'needletail topic describe' shows their offsets")
+extension AdminSession {
+    func requireHandovers(from id: Int32, withinMs: Int64) throws {
+        if try awaitHandovers(from: id, withinMs: withinMs) { return }
+        throw Failure.failed(
+            "new leaders may still be copying from broker \(id); run 'needletail cluster can-stop \(id) --wait' before you stop it"
+        )
+    }
 }

@@ -63,9 +63,8 @@ struct ClusterDrain: ParsableCommand {
         if moves.dryRun { return watch.printPlan() }
         // One that is away gets nothing new as it is.
         if broker?.isFenced == false { try MoveOperations(session).cordon(id) }
-        let led = try session.refresh(topics: nil).partitions { $0.leader.value == id }
         try watch.run()
-        try requireHandovers(try session.awaitHandovers(of: led, withinMs: connection.requestTimeout), from: id)
+        try session.requireHandovers(from: id, withinMs: connection.requestTimeout)
         if broker == nil { return print("broker \(id) is drained") }
         if broker?.isFenced == true { complain("warning: broker \(id) was not running, so it is not cordoned; if it returns, it can get replicas again") }
         print("broker \(id) is drained; to remove it permanently, stop it and run 'needletail cluster unregister \(id)'")

@@ -46,22 +46,22 @@ struct LeaderReplicaTests {
     }
 
     @Test(arguments: [false, true], [false, true])
-    func `below the minimum ISR, a slow replica joins after five seconds unless that changes the leader`(isNew: Bool, isLeaving: Bool) {
+    func `below the minimum ISR, a slow replica joins after fifteen seconds unless that changes the leader`(isNew: Bool, isLeaving: Bool) {
         var leader = leader(isr: [], inSyncMin: 2)
         leader.acknowledgedEnd = 500
         (leader.filling, leader.successor) = (isNew ? [3] : [], isLeaving ? 3 : nil)
         #expect(leader.step(.appended(endOffset: 500)) == [])
         #expect(leader.step(report(10, by: 3)) == [])
-        #expect(leader.step(report(12, by: 3, at: 5000)) == (isLeaving ? [] : [proposal(3)]))
+        for time: Int64 in [5000, 10_000] { #expect(leader.step(report(11, by: 3, at: time)) == []) }
+        #expect(leader.step(report(12, by: 3, at: 15_000)) == (isLeaving ? [] : [proposal(3)]))
     }
 
-    @Test(arguments: [true, false])
-    func `below the minimum ISR, a replica stays out for as long as it gains`(keepsGaining: Bool) {
+    @Test func `below the minimum ISR, a replica stays out while it gains, even with pauses`() {
         var leader = leader(isr: [], inSyncMin: 2)
         leader.acknowledgedEnd = 500
         #expect(leader.step(.appended(endOffset: 500)) == [])
-        for step: Int64 in 0..<4 { #expect(leader.step(report(Offset(10 + 100 * step), by: 3, at: 5000 * step)) == []) }
-        #expect(leader.step(report(keepsGaining ? 410 : 311, by: 3, at: 20_000)) == (keepsGaining ? [] : [proposal(3)]))
+        for step: Int64 in 0..<12 { #expect(leader.step(report(Offset(10 + step / 3 * 100), by: 3, at: 5000 * step)) == []) }
+        #expect(leader.step(report(311, by: 3, at: 60_000)) == [proposal(3)])
     }
 
     @Test(arguments: [(BrokerID(2), BrokerID(3)), (3, 2)])
