@@ -39,12 +39,22 @@ package struct ClusterFeature: Feature {
 
     /// The metadata names the new leader from the start, so only this broker can tell. Commands wait for this code.
     private func handovers(on loop: LoopEnvironment) -> [StatusProblem] {
-        guard loop.now < loop.broker.quorum.lastHandoverAt.adding(milliseconds: 60_000) else { return [] }
         let topology: Topology = loop.topology
+        // The controller moves the leaderships soon after a maintenance has begun, unless no replica can take them.
+        let isLeaving: Bool =
+            topology.image.nodes.marks[loop.nodeID].map {
+                $0.kind == .maintenance
+                    && abs(loop.turn.now.timestamp.milliseconds - $0.since.milliseconds) < 10_000
+            } == true
+        guard isLeaving || loop.now < loop.broker.quorum.lastHandoverAt.adding(milliseconds: 60_000) else {
+            return []
+        }
         let count: Int = topology.byID.values.reduce(0) { sum, topic in
             sum
                 + topic.partitions.count {
-                    $0.map { $0.isLed && topology.image.partitions[$0.key]?.leader != loop.nodeID } == true
+                    guard let replica = $0, replica.isLed else { return false }
+                    guard let state = topology.image.partitions[replica.key] else { return true }
+                    return state.leader != loop.nodeID || isLeaving && state.isr.count > 1
                 }
         }
         if count == 0 { return [] }

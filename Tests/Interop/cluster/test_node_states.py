@@ -317,6 +317,19 @@ def test_a_maintenance_starts_only_once_the_successor_has_every_record(new_clust
         assert done.result().returncode == 0, done.result().stderr
 
 
+def test_a_handover_is_reported_from_the_start_of_a_maintenance(new_cluster):
+    """An operator without ACLs on topics cannot see that the leaders have yet to change."""
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    old, (successor, other) = cluster.leader(), cluster.followers()
+    cluster.create("t", [[old.number, other.number, successor.number]])
+    with paused_behind(successor, old):
+        call(old, "AlterMaintenance", 0, nodeId=old.number, durationMs=60_000)
+        for _ in range(20):
+            described = call(old, "DescribeCluster", 0, includeStatistics=True)
+            assert [problem["code"] for problem in described["featureProblems"]] == ["handover_running"]
+            time.sleep(0.05)
+
+
 def test_an_idle_partition_with_a_closed_log_changes_its_leader_at_once(new_cluster):
     cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES | CLOSING_LOGS).start()
     cluster.create("t", [[1, 2, 3]])
