@@ -56,15 +56,18 @@ import Vocabulary
     }
 
     @Test func `after a kill a hundred logs are committed again by one sync`() throws {
-        let harness = try BrokerHarness()
-        try harness.createTopic("orders", partitions: 100)
-        for index in 0..<100 { #expect(try harness.produce(2, to: "orders", partition: Int32(index)).errorCode == 0) }
-        harness.disks[0].resetCounts()
-        harness.holdsPartitionSyncs = true
-        try harness.restart()
-        #expect(harness.disks[0].count(.sync) < 30)
-        let topic = try #require(harness.broker.topology.current().topic(named: "orders"))
-        for case let partition? in topic.partitions { #expect(partition.highWatermark == 2) }
+        func fsyncsOfRestart(logs: Int32) throws -> Int {
+            let harness = try BrokerHarness()
+            try harness.createTopic("orders", partitions: logs)
+            for index in 0..<logs { #expect(try harness.produce(2, to: "orders", partition: index).errorCode == 0) }
+            harness.disks[0].resetCounts()
+            harness.holdsPartitionSyncs = true
+            try harness.restart()
+            let topic = try #require(harness.broker.topology.current().topic(named: "orders"))
+            for case let partition? in topic.partitions { #expect(partition.highWatermark == 2) }
+            return harness.disks[0].count(.sync)
+        }
+        #expect(try fsyncsOfRestart(logs: 100) <= fsyncsOfRestart(logs: 10))
     }
 
     @Test func `a log that ends before what had been committed says so`() throws {
