@@ -92,7 +92,9 @@ class Clients(ExitStack):
                 link.send(b"".join(frame(FETCH, 4, body, number) for number, body in enumerate(bodies)))
                 time.sleep(chance.choice([0, 0.3]))
                 for number in range(chance.randrange(11)):
-                    assert link.answer()[:4] == struct.pack(">i", number), "responses are out of order"
+                    size, correlation = struct.unpack(">ii", link.read(8))
+                    assert correlation == number, "responses are out of order"
+                    link.read(size - 4)
 
 
 def disturb(cluster, action, chance):
