@@ -165,13 +165,19 @@ package final class QueueSession {
         return try groups.operations.delete(group) == .none
     }
 
-    private func configs(of resource: ConfigResource) throws -> [(
+    private func configs(of resource: ConfigResource, retries: Int = 20) throws -> [(
         name: String, value: String?, isDefault: Bool
     )]? {
         do {
             return try session.configs(resource.kind.rawValue, resource.name, from: .any)
                 .map { ($0.name, $0.value, $0.configSource == ConfigSource.default.rawValue) }
-        } catch ClientError.broker(let code, _) where code.isAuthorizationFailure { return nil }
+        } catch ClientError.broker(let code, _) where code.isAuthorizationFailure {
+            return nil
+        } catch ClientError.broker(.unknownTopicOrPartition, _) where retries > 0 {
+            // This broker may not have heard of a topic that was just created.
+            try session.pause()
+            return try configs(of: resource, retries: retries - 1)
+        }
     }
 
     private func value<Value>(of group: String, in results: GroupOperations.Results<Value>) throws -> Value? {
