@@ -44,8 +44,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case storedProgress = 19
     /// Partitions record why their leader was elected, or what their election waits for.
     case electionReasons = 20
+    /// Restore points keep the tails of quiet partitions in shared objects. Mirrors store their faults.
+    case packedTails = 21
 
-    package static let latest: MetadataVersion = .electionReasons
+    package static let latest: MetadataVersion = .packedTails
     package static let feature: String = "metadata.version"
 
     /// A reset of the bucket records a `Reupload` for each replicated partition.
