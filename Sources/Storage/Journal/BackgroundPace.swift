@@ -16,6 +16,8 @@ package struct BackgroundPace: Sendable {
     private static let fairShare: Double = 0.38
     /// The work gets this much however busy the device is.
     private static let shareMin: Double = 0.125
+    /// A stalled device completes nothing, which looks like spare bandwidth in every period.
+    private static let shareMax: Double = 1.25
     /// Work that does not end may not be gaining on the producers. Within `riseMs`, its fair share rises to
     /// `targetShare`, and a replica's minimum to this.
     private static let replicaShare: Double = 0.5
@@ -32,6 +34,8 @@ package struct BackgroundPace: Sendable {
 
     /// Nil while a fast device has shown no limit.
     private(set) var bytesPerSecond: Double?
+    /// The work would take more.
+    private(set) var isHeldBack: Bool = false
     private var period: (start: Instant, bytes: Int)?
     private var lastRate: Double = 0
     /// From 0 to 1. It rises while the pace holds the work back, and otherwise falls as slowly.
@@ -49,7 +53,7 @@ package struct BackgroundPace: Sendable {
         // Over the same two periods as the device's rates.
         let taken: Double = (exchange(&lastRate, with: rate) + rate) / 2
         period = (now, 0)
-        let isHeldBack: Bool = now < freeAt || 2 * taken > bytesPerSecond ?? .infinity
+        isHeldBack = now < freeAt || 2 * taken > bytesPerSecond ?? .infinity
         rise = min(max(0, rise + (isHeldBack ? elapsedMs : -elapsedMs) / Self.riseMs), 1)
         let limit: Double = device.limits.bytes
         guard device.knowsLimits else {
@@ -68,7 +72,7 @@ package struct BackgroundPace: Sendable {
         }
         let least: Double = risen(
             from: Self.shareMin, to: now < copiesUntil ? Self.replicaShare : Self.shareMin)
-        bytesPerSecond = max(1e6, least * limit, taken + spare)
+        bytesPerSecond = max(1e6, least * limit, min(taken + spare, Self.shareMax * limit))
     }
 
     private func risen(from low: Double, to high: Double) -> Double { low + rise * (high - low) }

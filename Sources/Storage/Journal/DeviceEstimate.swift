@@ -11,6 +11,8 @@ package struct DeviceEstimate: Sendable {
         package var operations: Double = 0
     }
 
+    /// A device with a higher latency is treated as a network volume.
+    static let slowMs: Double = 0.5
     /// Faster writes are not worth a change, whatever the device could do.
     private static let toleratedMs: Double = 2
     /// Beyond twice the latency. A shorter delay can have other causes than a limit.
@@ -21,10 +23,15 @@ package struct DeviceEstimate: Sendable {
     private static let proofLifeMs: Int64 = 60_000
     /// The time over which `saturation` is averaged.
     private static let saturationMs: Double = 30_000
+    /// A proven limit rises only to a rate that has lasted so long.
+    private static let sustainedSamples: Int = 3
+    private static let peakSamples: Int = 10
 
     /// Per second, over the last two samples.
     package private(set) var rates: Rates = Rates()
     private(set) var lastRates: Rates = Rates()
+    /// The highest `rates.bytes` of the last second.
+    private(set) var peakBytes: Double = 0
     package private(set) var limits: Rates = Rates()
     /// Of a write that does not queue.
     package private(set) var latencyMs: Double?
@@ -38,6 +45,7 @@ package struct DeviceEstimate: Sendable {
     private(set) var isBandwidthProven: Bool = false
     private var proofExpiry: Instant = Instant(nanoseconds: .min)
     private var last: (counters: DeviceCounters, time: Instant)?
+    private var recent: [Rates] = [Rates()]
     private var queuedSamples: Int = 0
     private var limitExpiry: Instant = Instant(nanoseconds: .min)
     private var operationsExpiry: Instant = Instant(nanoseconds: .min)
@@ -57,8 +65,8 @@ package struct DeviceEstimate: Sendable {
     /// True after about 20 s at the limit, and until up to 20 s later.
     package var isSaturated: Bool { saturation >= 0.5 }
 
-    /// As slow as a network volume, whose queue must be kept short.
-    package var isSlow: Bool { latencyMs ?? 0 > 0.5 }
+    /// Its queue must be kept short.
+    package var isSlow: Bool { latencyMs ?? 0 > Self.slowMs }
 
     /// The bytes that the device could transfer in place of one operation. Large writes leave the limit on operations
     /// unknown, so it is taken to serve at least two at a time.
@@ -111,9 +119,12 @@ package struct DeviceEstimate: Sendable {
     private mutating func add(_ new: Rates) {
         let old: Rates = exchange(&lastRates, with: new)
         rates = Rates(bytes: (old.bytes + new.bytes) / 2, operations: (old.operations + new.operations) / 2)
-        // A volume allows short bursts above its limits.
-        limits.bytes = max(limits.bytes, min(old.bytes, new.bytes))
-        limits.operations = max(limits.operations, min(old.operations, new.operations))
+        recent = recent.suffix(Self.peakSamples) + [new]
+        peakBytes = zip(recent, recent.dropFirst()).map { ($0.bytes + $1.bytes) / 2 }.max() ?? 0
+        // A volume allows short bursts above its limits. Paced work would never correct an estimate that is too high.
+        let sustained: ArraySlice<Rates> = recent.suffix(isBandwidthProven ? Self.sustainedSamples : 2)
+        limits.bytes = max(limits.bytes, sustained.map(\.bytes).min() ?? 0)
+        limits.operations = max(limits.operations, sustained.map(\.operations).min() ?? 0)
     }
 
     private mutating func lowerLimits(at now: Instant) {

@@ -10,8 +10,7 @@ struct GroupCommit {
     /// The moving average of the writes that began on an idle journal.
     private var soloNanoseconds: Int64?
 
-    /// As slow as a network volume.
-    var isSlow: Bool { soloNanoseconds ?? 0 > 500_000 }
+    var isSlow: Bool { soloNanoseconds ?? 0 > Int64(DeviceEstimate.slowMs * 1e6) }
 
     /// A slow device allows few operations, and would have four small writes use them all.
     func thresholdBytes(besides writes: Int) -> Int { isSlow ? writes * thresholdBytes : thresholdBytes }

@@ -54,9 +54,9 @@ package final class WriteBudget: Sendable {
         let pipelineSeconds: Double = device.knowsLimits ? 0.1 : 1
         pipeline.store(
             device.isSlow ? Int(pipelineSeconds * max(device.limits.bytes, 16e6)) : 0, ordering: .relaxed)
-        let hasBackground: Bool = background.withLock {
+        let (hasBackground, isHeldBack): (Bool, Bool) = background.withLock {
             $0.update(device, isProbing: probe != .idle, at: now)
-            return $0.isRunning
+            return ($0.isRunning, $0.isHeldBack)
         }
         guard let smallBytesMin else { return }
         // Background work takes all that a probe offers.
@@ -66,7 +66,9 @@ package final class WriteBudget: Sendable {
         large.store(plan.largeBytes, ordering: .relaxed)
         returning.store(plan.returnBytes, ordering: .relaxed)
         small.store(plan.smallBytes, ordering: .relaxed)
-        shift.store(plan.shiftBytes, ordering: .relaxed)
+        // If both claimed the spare bandwidth, the device would be flooded and drained in turns.
+        shift.store(
+            isHeldBack && device.knowsLimits ? min(0, plan.shiftBytes) : plan.shiftBytes, ordering: .relaxed)
         isProbe.store(plan.isProbe, ordering: .relaxed)
         lastHighestRate.store(highestRate.exchange(0, ordering: .relaxed), ordering: .relaxed)
         currentPeriod.wrappingAdd(1, ordering: .relaxed)

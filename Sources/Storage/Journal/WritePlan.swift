@@ -38,7 +38,10 @@ package struct WritePlan: Equatable, Sendable {
         smallBytes = max(smallBytesMin, fsyncBytes / 3)
         let limit: Double = device.limits.bytes
         var spare: Double = Self.targetShare * limit - device.rates.bytes
-        if !device.isShortOfBandwidth || probe == .holding { spare = max(0, spare) }
+        // A short lull is followed by the producers' backlog, so it leaves nothing spare.
+        if !device.isShortOfBandwidth || probe == .holding {
+            spare = max(0, Self.targetShare * limit - device.peakBytes)
+        }
         isProbe = probe == .starting
         if isProbe { spare = max(limit / 100, BandwidthProbe.gain * limit - device.rates.bytes) }
         shiftBytes = Int(spare * Double(Self.periodMs) / 1000)

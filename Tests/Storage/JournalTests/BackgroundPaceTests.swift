@@ -87,6 +87,34 @@ struct BackgroundPaceTests {
         #expect(abs(pace.bytesPerSecond! - (isReplica ? 50e6 : 12.5e6)) < 1e6)
     }
 
+    @Test(arguments: [false, true], [2, 12])
+    func `partitions return to the journal only after a lasting lull that no backlog fills`(
+        hasBacklog: Bool, lullPeriods: Int64
+    ) {
+        let budget = WriteBudget()
+        var counters = DeviceCounters(bytes: 0, operations: 100, writes: 100, writeMs: 120)
+        for period in Int64(0)..<10 + lullPeriods {
+            let now = Instant(nanoseconds: period * 100_000_000)
+            counters.add(writes: 100, bytes: period < 10 ? 131_000 : 70_000, ms: period < 10 ? 20 : 1.2)
+            if hasBacklog { _ = budget.takeBackground(5_000_000, at: now) }
+            budget.update(counters, at: now, smallBytesMin: 0)
+        }
+        #expect(budget.takeReturn(rate: 500_000) == (!hasBacklog && lullPeriods > 10))
+    }
+
+    @Test func `a stalled device does not speed it up`() {
+        var (pace, device) = (BackgroundPace(), DeviceEstimate())
+        var counters = DeviceCounters(bytes: 0, operations: 100, writes: 100, writeMs: 120)
+        for period in Int64(0)..<40 {
+            let now = Instant(nanoseconds: period * 100_000_000)
+            if period < 10 { counters.add(writes: 100, bytes: 100_000, ms: 20) }
+            _ = pace.take(Int(pace.bytesPerSecond ?? 0) / 10, at: now)
+            device.add(counters, at: now, isPaced: true)
+            pace.update(device, isProbing: false, at: now)
+        }
+        #expect(pace.bytesPerSecond! < 130e6)
+    }
+
     @Test func `on a slow device it starts slowly, and reads take turns`() {
         let (budget, now) = (WriteBudget(), Instant(nanoseconds: 0))
         budget.update(

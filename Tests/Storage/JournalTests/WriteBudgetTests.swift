@@ -208,6 +208,20 @@ struct WriteBudgetTests {
         #expect(abs(device.latencyMs! - 3) < 0.1)
     }
 
+    @Test func `a burst does not raise a proven limit`() {
+        var (device, counters) = (
+            DeviceEstimate(), DeviceCounters(bytes: 0, operations: 100, writes: 100, writeMs: 120)
+        )
+        let samples =
+            Array(repeating: (131, 20.0), count: 10) + [(80, 1.2), (165, 1.2), (150, 1.2), (120, 1.2)]
+        for (period, (megabytes, ms)) in samples.enumerated() {
+            let writes = Int64(period == 1 || period == 2 ? 300 : 100)
+            counters.add(writes: writes, bytes: Int64(megabytes) * 100_000 / writes, ms: ms)
+            device.add(counters, at: Instant(nanoseconds: Int64(period) * 100_000_000))
+        }
+        #expect(abs(device.limits.bytes - 131e6) < 1e6)
+    }
+
     @Test func `counters that wrap change no estimate`() {
         var device = DeviceEstimate()
         device.add(
