@@ -5,4 +5,4 @@ from runner.experiments import tiered_storage as tiered
 if __name__ == "__main__":
     script(read=tiered.tiered_read, produce=tiered.tiered_produce, downloads=tiered.tiered_downloads,
            uploads=tiered.tiered_uploads, move=tiered.tiered_move, segments=tiered.tiered_segments,
-           operands=["--needletail={}"])
+           quiet=tiered.tiered_quiet, operands=["--needletail={}"])

@@ -1,6 +1,7 @@
 import Assembly
 import Configuration
 import Metadata
+import RemoteLog
 
 /// One `name=value` that overrides what the seed drew, as in `simulate --set voters=3`.
 package struct OptionSetting {
@@ -148,6 +149,9 @@ package struct OptionSetting {
         all["trial"] = plain(\.tiering.hasTrial)
         all["refusesDeletes"] = plain(\.tiering.refusesDeletes)
         all["restore"] = setter(\.tiering.restore, parse: TieringOptions.Restore.init)
+        all["remoteSegmentBytes"] = number(\.store.sizes.segmentBytes, min: 1000)
+        all["packedBytes"] = number(\.store.sizes.packedBytesMax, min: 0)
+        all["tailIntervals"] = number(\.store.sizes.tailIntervals, min: 1)
         all["pointRetentionMs"] = number(\.store.pointRetentionMs, min: 0)
         all["restoresEarlierPoint"] = plain(\.tiering.restoresEarlierPoint)
         all["endsDrill"] = plain(\.tiering.endsDrill)

@@ -155,6 +155,10 @@ package enum Canary: UInt8, CaseIterable, Sendable {
         case splitsPartialTransactions = 74
         /// Dropping a restore point deletes objects that an earlier one uses.
         case thinsEarlierPoints = 75
+        /// A collection deletes all packs of a tail but its last.
+        case collectsUsedPacks = 95
+        /// A deletion leaves its records in the packs of other partitions.
+        case keepsErasedPacks = 96
         /// A mirror copies the records of aborted transactions.
         case mirrorsAbortedRecords = 76
         /// A redrive stores its position before its tasks are acknowledged.

@@ -17,7 +17,14 @@ struct RemoteController {
             return [.remote(.log(key, try commit(state, after: previous, to: try log(key, ledIn: epoch))))]
         case .trim(let key, let epoch, let start):
             let old = try log(key, ledIn: epoch)
+            guard start > old.start else { return [] }
+            return erase(packsUpTo: image.remote.newestPack(of: key)) + [
+                .remote(.log(key, old.trimmed(to: start)))
+            ]
+        case .expire(let key, let epoch, let start):
+            let old = try log(key, ledIn: epoch)
             return start > old.start ? [.remote(.log(key, old.trimmed(to: start)))] : []
+        case .commitPack(let offset, let uploads): return try commit(uploads, inPack: offset)
         case .restore(let history, let records, let isLast):
             return try RestoreController(controller: controller).restore(
                 records, from: history, isLast: isLast)
@@ -154,6 +161,36 @@ struct RemoteController {
         var next = state.trimmed(to: old.start)
         next.restoredEnd = old.restoredEnd
         return next
+    }
+
+    private func commit(_ uploads: [PackedUpload], inPack offset: Int64) throws(MetadataError)
+        -> [MetadataRecord]
+    {
+        try image.require(.packedTails)
+        // A pack that a restore point has passed over may be collected.
+        guard offset >= (image.remote.schedule.attempt ?? image.remote.schedule.newest)?.id ?? 0 else {
+            throw MetadataError(.invalidUpdateVersion, "Another restore point has begun during the upload.")
+        }
+        var (records, erased): ([MetadataRecord], Int64) = ([], -1)
+        for upload in uploads {
+            guard let old = try? log(upload.key, ledIn: upload.epoch),
+                let next = try? commit(upload.state, after: upload.previous, to: old)
+            else {
+                erased = offset
+                continue
+            }
+            if old.start > upload.state.start { erased = offset }
+            // The retention has changed, so it no longer ends together with the earlier packs.
+            if old.manifest?.packing?.series != next.manifest?.packing?.series {
+                erased = max(erased, image.remote.newestPack(of: upload.key))
+            }
+            records.append(.remote(.log(upload.key, next)))
+        }
+        return records.isEmpty ? [] : erase(packsUpTo: erased) + records
+    }
+
+    private func erase(packsUpTo offset: Int64) -> [MetadataRecord] {
+        offset > image.remote.erasedPack ? [.remote(.erasedPack(offset))] : []
     }
 
     @_optimize(none)

@@ -67,7 +67,8 @@ final class SimulatedStore {
         guard case .put(let key, _) = request.operation, key.split(separator: "/").contains("topics") else {
             return false
         }
-        return SimulatedBucket.directory(of: key).utf8.reduce(0) { $0 + Int($1) } % 3 == 0
+        return key.hasSuffix(".pack")
+            || SimulatedBucket.directory(of: key).utf8.reduce(0) { $0 + Int($1) } % 3 == 0
     }
 
     private func delay(upToMs limit: Int64) -> Int64 { Int64.random(in: 100...limit * 1000, using: &chance) }

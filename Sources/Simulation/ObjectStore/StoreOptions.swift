@@ -28,6 +28,9 @@ struct StoreOptions: Sendable {
 
     init() {
         (sizes.blockBytes, sizes.segmentBytes, sizes.pageSegments, sizes.chunkBytes) = (400, 1200, 3, 100)
+        (sizes.tailPageSegments, sizes.packedBytesMax, sizes.packedPartitionsMin, sizes.tailIntervals) = (
+            2, 600, 1, 6
+        )
     }
 
     static func drawn(from chance: inout SeededGenerator) -> StoreOptions {
@@ -38,6 +41,7 @@ struct StoreOptions: Sendable {
         (options.sizes.blockBytes, options.sizes.segmentBytes) = chance.pick(
             (100, 500), (400, 1200), (1000, 8000))
         options.sizes.pageSegments = chance.pick(2, 4, 16)
+        options.sizes.packedBytesMax = options.sizes.segmentBytes / 2
         (options.pointRetentionMs, options.skipsUploaded) = (chance.pick(0, 3000, 12_000), chance.once(in: 3))
         return options
     }

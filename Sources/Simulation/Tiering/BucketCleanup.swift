@@ -51,6 +51,7 @@ struct BucketCleanup {
         expireFuturePoints()
         if let log = logs.first(where: { $0.exists && $0.spec.policy == .delete }) { deleteRecords(of: log) }
         let directories = topics.flatMap { topic in (0..<topic.partitionCount).map { "\(topic.id)/\($0)" } }
+        let packs: [String] = logs.filter(\.exists).flatMap(packs(withRecordsOf:))
         if refusesDeletes { store.hold(.refusedDeletes) }
         for log in logs { log.exists = false }
         deleteTopics()
@@ -68,7 +69,9 @@ struct BucketCleanup {
             everyMs: 500
         ) {
             expireFuturePoints()
-            return keys(in: directories).first.map { "\($0); \(cluster.restoreSchedule)" }
+            return (keys(in: directories) + packs.filter(store.bucket.contains)).first.map {
+                "\($0); \(cluster.restoreSchedule)"
+            }
         }
     }
 
@@ -103,6 +106,7 @@ struct BucketCleanup {
 
     private func deleteRecords(of log: RecordLedger) {
         var isDeleted = false
+        let packs: [String] = packs(withRecordsOf: log)
         log.loss.willTrim(before: .max, atMs: cluster.world.wallClockMs)
         let admin = TopicAdmin(cluster: cluster, replicas: 1...1)
         cluster.require("records can be deleted") {
@@ -117,9 +121,23 @@ struct BucketCleanup {
         let existing = Set(keys(in: [directory(of: log.id)]))
         cluster.require("deletions leave no objects", everyMs: 500) {
             expireFuturePoints()
-            return keys(in: [directory(of: log.id)]).first(where: existing.contains).map {
+            let kept: [String] = packs.filter { cluster.store?.bucket.contains($0) == true }
+            return (keys(in: [directory(of: log.id)]).filter(existing.contains) + kept).first.map {
                 "\($0); \(cluster.restoreSchedule)"
             }
+        }
+    }
+
+    /// Those of its tail. Retention must not take them first, since it leaves packs to end by themselves.
+    private func packs(withRecordsOf log: RecordLedger) -> [String] {
+        guard log.spec.retentionMs < 0, let store = cluster.store,
+            let manifest = cluster.remoteLog(of: log.id)?.manifest, let tail = manifest.tail,
+            manifest.name.history == cluster.newestImage?.history?.id
+        else { return [] }
+        let prefix: String = store.options.url + "/" + BucketLayout(manifest.name.history).packs
+        return store.bucket.keys {
+            $0.hasPrefix(prefix) && BucketLayout.series(in: $0) == manifest.packing?.series
+                && tail.oldestPack...manifest.name.metadataOffset ~= BucketLayout.offset(in: $0) ?? -1
         }
     }
 

@@ -44,7 +44,7 @@ struct KeptPoints {
             guard let bytes = bucket[root + item.key] else {
                 return item.name.history == manifest.name.history ? item.key : nil
             }
-            objects.pin(item, item.decode(Array(bytes[item.range.bytes])), now: now)
+            objects.pin(item, item.decode(Array(bytes[item.storedBytes])), now: now)
         }
         return missing
     }

@@ -64,6 +64,7 @@ package struct TopicSpec: Sendable {
             "switched": { $0.switchesTiering = true }, "evicted": { $0.localRetentionMs = 200 },
             "cached": { $0.localRetentionMs = longLocalRetentionMs }, "queue": { $0.isQueue = true },
             "validated": { $0.isValidated = true }, "uncompacted": { $0.delaysCompaction = true },
+            "unrolled": { $0.segmentMs = 60_000 },
         ]
     }
 
@@ -77,6 +78,12 @@ package struct TopicSpec: Sendable {
         (spec.segmentMs, spec.deleteRetentionMs) = (chance.pick(200, 500, 2000), chance.pick(0, 300, 1000))
         (spec.isTiered, spec.switchesTiering) = (!chance.once(in: 4), chance.once(in: 3))
         spec.localRetentionMs = chance.pick(nil, longLocalRetentionMs, 1, 200, 1500)
+        // A roll ends a tail in the bucket's packs.
+        if spec.segmentMs == 2000, spec.policy == .delete, spec.retentionMs < 0, spec.retentionBytes < 0,
+            spec.localRetentionMs ?? longLocalRetentionMs == longLocalRetentionMs
+        {
+            spec.segmentMs = 60_000
+        }
         (spec.isQueue, spec.isValidated, spec.isRecreated) = (
             chance.once(in: 2), chance.once(in: 2), chance.once(in: 5)
         )

@@ -46,6 +46,30 @@ extension Cluster {
         return manifest.name
     }
 
+    /// - Returns: the pack's offset.
+    @discardableResult
+    fileprivate mutating func pack(series: Int64 = 0, offset: Int64? = nil, withStaleMember: Bool = false)
+        throws -> Int64
+    {
+        let (key, offset) = (try key("t"), offset ?? image.lastOffset.value)
+        var name = ObjectName(history: .zero, metadataOffset: offset, leaderEpoch: 0, nonce: 1)
+        name.pack = ObjectName.PackPlace(series: series, position: 3)
+        var manifest = RemoteLogState.Manifest(name: name, isBackup: false)
+        manifest.end = (image.remote[key]?.end ?? 0) + 10
+        manifest.packing = Packing(
+            series: series, newestPack: offset,
+            tail: Packing.Tail(start: 0, baseOffset: 1, time: 2, oldestPack: 1))
+        let state = RemoteLogState(start: image.remote[key]?.start ?? 0, manifest: manifest)
+        let previous = image.remote[key]?.manifest?.name
+        let epochs: [LeaderEpoch] = withStaleMember ? [0, 5] : [0]
+        try remote(
+            .commitPack(
+                offset: offset, epochs.map { PackedUpload(key, epoch: $0, previous: previous, state: state) })
+        )
+        #expect(image.remote[key] == state)
+        return offset
+    }
+
     fileprivate mutating func attempt(upTo last: RestoreSchedule.Phase) throws -> RestoreSchedule.Point {
         try remote(.beginPoint(nonce: UInt64(image.lastOffset.value)))
         let point = try #require(image.remote.schedule.attempt)
@@ -57,6 +81,38 @@ extension Cluster {
 }
 
 struct RemoteControllerTests {
+    @Test func `a pack needs its level, and must come before the next restore point`() throws {
+        var (old, cluster) = try (
+            Cluster.tiered(level: .electionReasons), Cluster.tiered(level: .packedTails)
+        )
+        try old.createTiered()
+        #expect(throws: MetadataError.self) { try old.pack() }
+        try cluster.createTiered()
+        let point = try cluster.attempt(upTo: .uploading)
+        #expect(throws: MetadataError.self) { try cluster.pack(offset: point.id - 1) }
+        try cluster.pack(offset: point.id)
+    }
+
+    @Test func `every deletion but an expiry erases the packs that hold its records`() throws {
+        var cluster = try Cluster.tiered(level: .packedTails)
+        try cluster.createTiered()
+        var (key, pack) = try (cluster.key("t"), cluster.pack())
+        try cluster.remote(.expire(key, 0, start: 2))
+        #expect(cluster.image.remote.erasedPack == -1 && cluster.image.remote[key]?.start == 2)
+        try cluster.remote(.trim(key, 0, start: 4))
+        #expect(cluster.image.remote.erasedPack == pack)
+        pack = try cluster.pack()
+        try cluster.pack(series: 1000)
+        #expect(cluster.image.remote.erasedPack == pack)
+        pack = try cluster.pack(series: 1000, withStaleMember: true)
+        #expect(cluster.image.remote.erasedPack == pack)
+        pack = try cluster.pack(series: 1000)
+        var disabled = cluster
+        disabled.append([.remote(.log(key, disabled.image.remote[key]?.withoutManifest))])
+        try cluster.run(.deleteTopics([.name("t")]))
+        #expect(cluster.image.remote.erasedPack == pack && disabled.image.remote.erasedPack == pack)
+    }
+
     @Test func `a default policy that would compact a tiered topic is not stored`() throws {
         var cluster = try Cluster.tiered()
         try cluster.createTiered()

@@ -25,7 +25,7 @@ from Support.features.tiering import (
     properties,
     wait_restore_point,
 )
-from Support.releases.stored_bucket import BUCKETS, VALUES
+from Support.releases.stored_bucket import BUCKETS, QUIET_PARTITIONS, QUIET_VALUES, VALUES
 from Support.releases.stored_data import ARCHIVES, NO_EXPIRY, records_of
 
 
@@ -234,7 +234,7 @@ def test_an_offline_topic_without_tiering_holds_up_no_restore_point(start, bucke
     assert restored.committed("g", "plain") == 1 <= offset(restored, "plain", LATEST)
 
 
-@pytest.mark.parametrize("level", [9, 11, 12])
+@pytest.mark.parametrize("level", [9, 11, 12, 21])
 def test_a_released_bucket_is_restored(start, bucket, level):
     with tarfile.open(BUCKETS / f"level{level}.tar.xz") as archive:
         archive.extractall(bucket.parent)
@@ -243,6 +243,9 @@ def test_a_released_bucket_is_restored(start, bucket, level):
     restore(restored, bucket)
     assert restored.values("t") == restored.values("c") == {0: VALUES}
     assert restored.committed("g", "t") == 7 and "setting" in znode(restored, "get", "/app")
+    if level >= 21:
+        assert contents(bucket, "**/*.pack")
+        assert restored.values("quiet") == dict.fromkeys(range(QUIET_PARTITIONS), QUIET_VALUES)
 
 
 @pytest.mark.parametrize("release", ["f99db34", "5ad7f61", *(f"level{number}" for number in range(11, 18))])

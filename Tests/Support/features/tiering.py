@@ -11,6 +11,7 @@ from Support.formats.share_wire import Fields, call
 
 EARLIEST, LATEST, MAX_TIMESTAMP, EARLIEST_LOCAL, LAST_TIERED, FIRST_PENDING = -2, -1, -3, -4, -5, -6
 TIERED = {"remote.storage.enable": "true", "local.retention.ms": "1", "segment.bytes": str(1 << 20)}
+PACKS = "*/topics/packs/*"
 RETAINED = {"remote.storage.restore.retention.ms": 3_600_000}
 COMPACTED = {
     "remote.storage.enable": "true",
@@ -107,4 +108,4 @@ def contents(bucket: Path, pattern: str = "*/topics/*/*/*") -> dict[Path, bytes]
 
 
 def holds(bucket: Path, text: bytes) -> bool:
-    return any(text in data for data in contents(bucket).values())
+    return any(text in data for data in (contents(bucket) | contents(bucket, PACKS)).values())

@@ -17,6 +17,8 @@ from Support.features.tiering import COMPACTED, TIERED, numbered, properties, wa
 BUCKETS = Path(__file__).with_name("StoredBuckets")
 # One segment each, and enough for a page.
 VALUES = numbered(140)
+# From level 21. One restore point each, and enough for a page in a pack.
+QUIET_PARTITIONS, QUIET_VALUES = 10, numbered(14)
 
 
 def write(directory: Path) -> None:
@@ -36,6 +38,10 @@ def write(directory: Path) -> None:
                 producer.flush(30)
             if end:
                 end(30)
+        cluster.create("quiet", [[1]] * QUIET_PARTITIONS, {"remote.storage.enable": "true", "retention.ms": "-1"})
+        for value in QUIET_VALUES:
+            cluster.write("quiet", {index: [value] for index in range(QUIET_PARTITIONS)})
+            wait_restore_point(cluster)
         cluster.commit("g", "t", 7)
         run("znode", "create", "/app", "setting", "--zookeeper", cluster.hosts)
         wait_restore_point(cluster)

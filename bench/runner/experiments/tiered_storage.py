@@ -7,13 +7,14 @@ from typing import Any
 
 from runner import librdkafka
 from runner.experiment import experiment
-from runner.machine import timed
+from runner.machine import repeating, timed
 from runner.run import Run, Unavailable
 from runner.target import Target
 from Support.broker import eventually
 from Support.cluster import Cluster, metric, write_snapshot
 from Support.features import tiering
 from Support.formats.wire import Connection, batch
+from Support.proxies.store_proxy import FaultProxy
 from Support.servers import object_store
 from Support.servers.object_store import Bucket
 
@@ -28,7 +29,7 @@ def properties(run: Run, url: str) -> dict[str, Any]:
     return run.pick(usual, tiering.properties(url))
 
 
-def on_s3(run: Run, brokers: int, delay_ms: float) -> tuple[Target, Bucket]:
+def on_s3(run: Run, brokers: int, delay_ms: float) -> tuple[Target, Bucket, FaultProxy]:
     """Requests through the returned bucket are delayed too."""
     if not object_store.program():
         raise Unavailable("install MinIO, or micromamba")
@@ -37,7 +38,7 @@ def on_s3(run: Run, brokers: int, delay_ms: float) -> tuple[Target, Bucket]:
     cluster = Cluster(run.new_directory(), brokers)
     for server in cluster.servers:
         server.prefix = ["env", *(f"{name}={value}" for name, value in bucket.environment(proxy).items())]
-    return run.start(cluster, properties=properties(run, bucket.url("bench"))), Bucket(proxy.port)
+    return run.start(cluster, properties=properties(run, bucket.url("bench"))), Bucket(proxy.port), proxy
 
 
 def fill(run: Run, target: Target, topic: str, gigabytes: float, partitions: int = 1, batch_kib: int = 128) -> int:
@@ -61,7 +62,7 @@ def restart(target: Target) -> float:
 @experiment(2)
 def tiered_read(run: Run, delay_ms: float = 30, rounds: int = 3) -> None:
     """One consumer reads 1 GB from MinIO, which shares the broker's cores. Each request to MinIO is delayed."""
-    target, bucket = on_s3(run, 1, delay_ms)
+    target, bucket, _ = on_s3(run, 1, delay_ms)
     records, pool = fill(run, target, "history", 1), run.enter_context(ThreadPoolExecutor(16))
     keys = [key for key in bucket.list("bench/") if key.endswith(".log")]
     for _ in range(rounds):
@@ -91,7 +92,7 @@ def tiered_produce(run: Run, delay_ms: float = 30, rounds: int = 3) -> None:
             bucket.put("other", body)
             bucket.get("other")
 
-    (target, bucket), pool = on_s3(run, run.pick(3, 1), delay_ms), run.enter_context(ThreadPoolExecutor(1))
+    (target, bucket, _), pool = on_s3(run, run.pick(3, 1), delay_ms), run.enter_context(ThreadPoolExecutor(1))
     fill(run, target, "history", 1)
     load = ("produce --create-topic --delete-topic --topic-config=file.delete.delay.ms=0 --producers=4 --like-client "
             + run.pick("--partitions=12 --warmup=3s --duration=12s", "--records=100"))
@@ -111,7 +112,7 @@ def tiered_produce(run: Run, delay_ms: float = 30, rounds: int = 3) -> None:
 @experiment(3)
 def tiered_downloads(run: Run, delay_ms: float = 30) -> None:
     """Bytes downloaded per byte read, as librdkafka reads a topic of four times the cache."""
-    target, _ = on_s3(run, 1, delay_ms)
+    target, *_ = on_s3(run, 1, delay_ms)
     for partitions in run.cases(1, 32, 256):
         records = fill(run, target, topic := f"history-{partitions}", 0.512, partitions, batch_kib=16)
         for size in run.cases(1024, 300, 16):
@@ -136,20 +137,49 @@ def tiered_uploads(run: Run, delay_ms: float = 30) -> None:
             tiering.wait_restore_point(target.cluster)
             uploaded = metric(target.server, "broker_remote_uploaded_bytes_total") - before
         run.table.add(f"`{policy}`", {"bytes per byte produced": uploaded / (records * 1024)})
-    partitions, points, counts = run.pick(200, 2), run.pick(8, 1), []
-    target.create("slow", partitions, KEPT)
-    for _ in range(points + run.pick(3, 1)):  # The first collection lists every partition once.
-        target.cluster.write("slow", {index: [b"value"] for index in range(partitions)})
-        tiering.wait_restore_point(target.cluster)
-        counts.append(metric(target.server, "broker_remote_requests_total"))
-    cost = (counts[-1] - counts[-1 - points]) / partitions / points
-    run.table.add("slowly written partitions", {"requests per partition and restore point": cost})
+
+
+@experiment(9, {"partitions": 8, "periods": 0.02})
+def tiered_quiet(run: Run, partitions: int = 1000, kib: int = 8, periods: float = 1, delay_ms: float = 30) -> None:
+    """Slowly written partitions on one broker, in a steady state with retention.
+    Time is compressed: the upload interval is 1 s, so tails are merged every 96 s, and the retention is twice that.
+    Each partition gets about the given KiB per restore point. The counts cover whole periods of merging, after the
+    first deletion. Requests are delayed only for the commands, and the first restore has a tenth of the history.
+    """
+    def time_commands(case: str) -> None:
+        proxy.delay = delay_ms / 1000
+        run.table.add(case, {"restore, s": timed(target.tool, "cluster restore --dry-run")})
+        proxy.delay = 0
+
+    def counters() -> list[float]:
+        return [metric(target.server, f"broker_remote_{name}_total") for name in ("requests", "uploaded_bytes")]
+
+    period, points = 96, set[str]()
+    target, bucket, proxy = on_s3(run, 1, 0)
+    target.tool("config set --cluster remote.storage.upload.interval.ms=1000")
+    target.create("slow", partitions, KEPT | {"retention.ms": 2000 * period})
+    load = f"produce --topic=slow --like-client --keys=1000000 --linger-ms=250 --rate={partitions * kib * 4 // 3}"
+    target.bench(f"{load} --duration={run.pick(0.44 * period, 0.1) * 1000:.0f}ms")
+    time_commands("a tenth of the history")
+    target.bench(f"{load} --duration={run.pick(3 * period, 0.1) * 1000:.0f}ms")
+    before = counters()
+    prefix = next(key for key in bucket.list("bench/") if "/restore/" in key).rpartition("/")[0]
+    with repeating(lambda: points.update(bucket.list(prefix)), 0.25):
+        records = target.bench(f"{load} --duration={periods * period * 1000:.0f}ms")["recordsInAll"]
+    requests, uploaded = (last - first for first, last in zip(before, counters(), strict=True))
+    count = partitions * max(1, len(points) - 1)
+    run.table.add("steady state", {"requests per partition and point": requests / count,
+                                   "bytes per byte produced": uploaded / records / 1024,
+                                   "KiB per partition and point": records / count, "objects": len(bucket.list("bench/"))})
+    time_commands("steady state")
+    proxy.delay = delay_ms / 1000
+    run.table.add("steady state", {"`--verify`, s": timed(target.tool, "cluster restore --verify")})
 
 
 @experiment(3)
 def tiered_move(run: Run, delay_ms: float = 30) -> None:
     """Moving a partition of 5 GB to another broker."""
-    target, _ = on_s3(run, 2, delay_ms)
+    target, *_ = on_s3(run, 2, delay_ms)
 
     def move(topic: str) -> None:
         target.tool(f"topic reassign {topic} --replicas=2")

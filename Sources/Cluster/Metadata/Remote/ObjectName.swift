@@ -2,12 +2,21 @@ package import Vocabulary
 
 /// Identifies one of a partition's objects in the bucket. No two writers share a name.
 package struct ObjectName: Hashable, Sendable {
+    /// Where a small object lies in a pack. The pack's objects share the rest of its name. See `Packing`.
+    package struct PackPlace: Hashable, Sendable {
+        package let series: Int64
+        package var position: Int32
+
+        package init(series: Int64, position: Int32 = 0) { (self.series, self.position) = (series, position) }
+    }
+
     package let history: UUID128
     /// The writer's metadata offset when its upload began. A manifest refers only to objects of its predecessor and
     /// to objects with a higher offset, so one that it has left out is never used again.
     package let metadataOffset: Int64
     package let leaderEpoch: LeaderEpoch
     package var nonce: UInt64
+    package var pack: PackPlace?
 
     package init(history: UUID128, metadataOffset: Int64, leaderEpoch: LeaderEpoch, nonce: UInt64) {
         (self.history, self.metadataOffset, self.leaderEpoch, self.nonce) = (
@@ -17,15 +26,23 @@ package struct ObjectName: Hashable, Sendable {
 
     package func encode(to out: inout FieldWriter) {
         out.put(history)
-        out.put(zigzag: metadataOffset)
+        out.put(zigzag: pack == nil ? metadataOffset : ~metadataOffset)
         out.put(zigzag: leaderEpoch.value)
         out.put(nonce)
+        guard let pack else { return }
+        out.put(zigzag: pack.series)
+        out.put(zigzag: pack.position)
     }
 
     package init(from input: inout FieldReader) throws(FieldError) {
+        let (history, offset) = try (input.uuid(), input.zigzag64())
         try self.init(
-            history: input.uuid(), metadataOffset: input.zigzag64(),
+            history: history, metadataOffset: max(offset, ~offset),
             leaderEpoch: LeaderEpoch(input.zigzag32()), nonce: input.integer(UInt64.self))
+        if offset >= 0 { return }
+        let place = try PackPlace(series: input.zigzag64(), position: input.zigzag32())
+        guard place.position >= 0 else { throw input.malformed("negative position in a pack") }
+        pack = place
     }
 }
 

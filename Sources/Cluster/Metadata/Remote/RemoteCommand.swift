@@ -6,6 +6,10 @@ package enum RemoteCommand: Sendable {
     case commit(TopicIDPartition, LeaderEpoch, previous: ObjectName?, RemoteLogState)
     /// A leader deletes the records before an offset.
     case trim(TopicIDPartition, LeaderEpoch, start: Offset)
+    /// Like `trim`, for records whose packs end by themselves.
+    case expire(TopicIDPartition, LeaderEpoch, start: Offset)
+    /// A broker has written the pack with that metadata offset. Uploads that `commit` would refuse are left out.
+    case commitPack(offset: Int64, [PackedUpload])
 
     case beginPoint(nonce: UInt64)
     case completePhase(id: Int64, RestoreSchedule.Phase, BrokerID, RestoreSchedule.Part?)
@@ -29,7 +33,8 @@ package enum RemoteCommand: Sendable {
 
     private enum Kind: UInt64 {
         case commit = 1, trim, beginPoint, completePhase, failPoint, finishPoint, collected, restore,
-            ownSources, markStore, resetStore, finishPartialPoint, reportStart, electHolder, finishReupload
+            ownSources, markStore, resetStore, finishPartialPoint, reportStart, electHolder, finishReupload,
+            expire, commitPack
     }
 
     @_optimize(none)
@@ -46,6 +51,15 @@ package enum RemoteCommand: Sendable {
             key.encode(to: &out)
             out.put(zigzag: epoch.value)
             out.put(zigzag: start.value)
+        case .expire(let key, let epoch, let start):
+            out.put(type: Kind.expire)
+            key.encode(to: &out)
+            out.put(zigzag: epoch.value)
+            out.put(zigzag: start.value)
+        case .commitPack(let offset, let uploads):
+            out.put(type: Kind.commitPack)
+            out.put(zigzag: offset)
+            out.put(uploads) { $1.encode(to: &$0) }
         case .beginPoint(let nonce):
             out.put(type: Kind.beginPoint)
             out.put(nonce)
@@ -108,6 +122,12 @@ package enum RemoteCommand: Sendable {
             self = try .trim(
                 TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()), start: Offset(input.zigzag64())
             )
+        case .expire:
+            self = try .expire(
+                TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()), start: Offset(input.zigzag64())
+            )
+        case .commitPack:
+            self = try .commitPack(offset: input.zigzag64(), input.array(PackedUpload.init(from:)))
         case .beginPoint: self = .beginPoint(nonce: try input.integer(UInt64.self))
         case .completePhase:
             self = try .completePhase(

@@ -23,6 +23,10 @@ package struct RemoteLogState: Hashable, Sendable {
         package var newestTime: Int64 = 0
         /// The most by which a batch's timestamp is below that of an earlier batch.
         package var disorderMs: Int64 = 0
+        /// Nil if no pack of the manifest's history has had records of it.
+        package var packing: Packing?
+
+        package var tail: Packing.Tail? { packing?.tail }
 
         package init(name: ObjectName, isBackup: Bool) { (self.name, self.isBackup) = (name, isBackup) }
 
@@ -34,11 +38,25 @@ package struct RemoteLogState: Hashable, Sendable {
         /// Whether one upload of one segment led from `old` to this, and no other was tried in between. A leader
         /// continues the nonces of its last manifest only then.
         package func directlyFollows(_ old: Manifest) -> Bool {
-            name.nonce == old.name.nonce &+ 2 && name.history == old.name.history
+            tail == nil && old.tail == nil && name.nonce == old.name.nonce &+ 2
+                && name.history == old.name.history
                 && name.leaderEpoch == old.name.leaderEpoch
                 && segmentCount == old.segmentCount + 1 && firstEnd == old.firstEnd
         }
+
+        /// Whether only packs were written since `old`, and this still has all of its segments outside packs.
+        package func extendsTail(of old: Manifest) -> Bool {
+            guard let tail, name.history == old.name.history, tail.baseOffset == old.baseOffset else {
+                return false
+            }
+            return firstEnd == old.firstEnd || old.firstEnd > tail.start
+        }
+
+        /// Its objects outside packs are no younger than this metadata offset.
+        package var baseOffset: Int64 { tail?.baseOffset ?? name.metadataOffset }
     }
+
+    private enum ManifestKind: UInt64 { case plain = 0, backup, withPacking }
 
     /// Records before this offset are deleted, wherever copies remain.
     package private(set) var start: Offset
@@ -99,7 +117,10 @@ package struct RemoteLogState: Hashable, Sendable {
         for value in [start.value, Int64(startEpoch.value), restoredEnd.value] { out.put(zigzag: value) }
         out.put(manifest) { out, manifest in
             manifest.name.encode(to: &out)
-            out.put(manifest.isBackup)
+            out.put(
+                type: manifest.isBackup
+                    ? ManifestKind.backup : manifest.packing == nil ? .plain : .withPacking)
+            manifest.packing?.encode(to: &out)
             manifest.segments.encode(to: &out)
             manifest.producers.encode(to: &out)
             for value in [
@@ -116,7 +137,9 @@ package struct RemoteLogState: Hashable, Sendable {
             Offset(input.zigzag64()), LeaderEpoch(input.zigzag32()), Offset(input.zigzag64())
         )
         guard try input.boolean() else { return }
-        var found = try Manifest(name: ObjectName(from: &input), isBackup: input.boolean())
+        let (name, kind) = try (ObjectName(from: &input), input.type(ManifestKind.self))
+        var found = Manifest(name: name, isBackup: kind == .backup)
+        if kind == .withPacking { found.packing = try Packing(from: &input) }
         (found.segments, found.producers) = try (ObjectRange(from: &input), ObjectRange(from: &input))
         (found.end, found.stableEnd) = try (Offset(input.zigzag64()), Offset(input.zigzag64()))
         (found.openTransactions, found.lastEpoch) = try (input.zigzag64(), LeaderEpoch(input.zigzag32()))

@@ -23,8 +23,10 @@ package enum RemoteRecord: Hashable, Sendable {
     case source(RemoteSource)
     /// Nil: it has ended.
     case reupload(TopicIDPartition, Reupload?)
+    /// See `RemoteImage.erasedPack`.
+    case erasedPack(Int64)
 
-    private enum Kind: UInt64 { case log = 1, schedule, source, scheduleWithPartial, reupload }
+    private enum Kind: UInt64 { case log = 1, schedule, source, scheduleWithPartial, reupload, erasedPack }
 
     func encode(to out: inout FieldWriter) {
         switch self {
@@ -46,6 +48,9 @@ package enum RemoteRecord: Hashable, Sendable {
             out.put(type: Kind.reupload)
             key.encode(to: &out)
             out.put(reupload) { $1.encode(to: &$0) }
+        case .erasedPack(let offset):
+            out.put(type: Kind.erasedPack)
+            out.put(zigzag: offset)
         }
     }
 
@@ -64,6 +69,7 @@ package enum RemoteRecord: Hashable, Sendable {
             self = .source(source)
         case .reupload:
             self = try .reupload(TopicIDPartition(from: &input), input.optional(Reupload.init(from:)))
+        case .erasedPack: self = .erasedPack(try input.zigzag64())
         }
     }
 }

@@ -10,6 +10,8 @@ package struct BucketLayout: Sendable {
     package init(_ history: UUID128) { root = "\(history)/" }
 
     package var topics: String { root + "topics/" }
+    /// Among the topics, so that one listing shows whether a history has any records.
+    package var packs: String { topics + "packs/" }
     package var points: String { root + "restore/" }
     package var parts: String { root + "parts/" }
     package var leases: String { root + "leases/" }
@@ -17,6 +19,8 @@ package struct BucketLayout: Sendable {
     package var claims: String { root + "claims/" }
     package var cluster: String { root + "cluster/" }
     package var tombstones: String { cluster + "expired/" }
+    /// An empty object for each restore point, whose name describes it.
+    package var labels: String { cluster + "labels/" }
     package var heartbeat: String { cluster + "heartbeat" }
     /// An empty object that is written when a collection has listed every partition.
     package var swept: String { cluster + "swept" }
@@ -32,8 +36,13 @@ package struct BucketLayout: Sendable {
         "\(parts)\(sortableText(part.pointID))-\(part.digest)"
     }
 
+    /// Of a packed object, it is the key of its pack.
     package static func key(_ name: ObjectName, _ kind: Kind, of partition: TopicIDPartition) -> String {
-        BucketLayout(name.history).prefix(of: partition)
+        if let pack = name.pack {
+            return BucketLayout(name.history).packs
+                + "\(sortableText(name.metadataOffset))-\(pack.series)-\(String(name.nonce, radix: 16)).pack"
+        }
+        return BucketLayout(name.history).prefix(of: partition)
             + "\(sortableText(name.metadataOffset))-\(name.leaderEpoch)-\(String(name.nonce, radix: 16)).\(kind.rawValue)"
     }
 
@@ -42,6 +51,11 @@ package struct BucketLayout: Sendable {
     /// The metadata offset that a file name begins with. Nil for a key that is not Needletail's.
     package static func offset(in key: String) -> Int64? {
         fileName(of: key).split(separator: "-").first.flatMap { $0.utf8.count == 20 ? Int64($0) : nil }
+    }
+
+    /// Of a pack.
+    package static func series(in key: String) -> Int64? {
+        fileName(of: key).split(separator: "-").dropFirst().first.flatMap { Int64($0) }
     }
 
     /// Of a partition's object or a restore point.

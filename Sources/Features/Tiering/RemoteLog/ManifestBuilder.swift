@@ -10,11 +10,22 @@ package struct RemoteSizes: Sendable {
     /// Nil: segments get no `ChunkTable`, which older releases cannot read.
     package var chunkBytes: Int? = 8 << 10
     package var pageSegments: Int = 128
+    /// A tail's manifest is written again for each restore point, so its pages are small.
+    package var tailPageSegments: Int = 12
+    /// A partition with more new bytes for a restore point gets objects of its own.
+    package var packedBytesMax: Int = 256 << 10
+    /// Fewer partitions save too few requests to pay for uploading their records twice.
+    package var packedPartitionsMin: Int = 8
+    /// A tail is merged after so many upload intervals.
+    package var tailIntervals: Int64 = 96
 
     package init() {}
 }
 
 /// Turns batches into the objects of a partition's next manifest.
+///
+/// With a name in a pack, it extends the manifest's tail, and its objects must be stored one after the other from that
+/// name's position on. With another name it merges any tail, whose batches must then be appended again first.
 package struct ManifestBuilder {
     package typealias Object = (key: String, bytes: [UInt8])
 
@@ -32,6 +43,10 @@ package struct ManifestBuilder {
     private var objects: [Object] = []
     private var newestTime: Int64 = -1
     private var disorderMs: Int64 = 0
+    private var packing: Packing?
+    /// While a tail is appended again: the state at its end. `producers` then only counts offsets.
+    private var afterTail: ProducerTracker?
+    private var packedPages: [(page: Extent, bytes: [UInt8])] = []
 
     // The segment in progress.
     private var bytes: [UInt8] = []
@@ -47,7 +62,27 @@ package struct ManifestBuilder {
     ) throws(RemoteError) {
         (self.partition, self.start, self.name, self.sizes, self.now) = (partition, start, name, sizes, now)
         (producers, stable) = (ProducerTracker(at: start), ProducerTracker(at: start))
-        guard let previous else { return }
+        if let previous { try continueManifest(previous) }
+        guard let pack = name.pack else { return }
+        let old: RemoteLogState.Manifest? = previous.flatMap {
+            $0.pointer.name.history == name.history ? $0.pointer : nil
+        }
+        invariant(
+            previous?.pointer.tail == nil || old?.packing?.series == pack.series, "a tail stays in its series"
+        )
+        // No page has segments from both sides of the tail's start.
+        if packing?.tail == nil, !manifest.segments.isEmpty {
+            manifest.pages.append(makePage(exchange(&manifest.segments, with: [])))
+        }
+        let tail: Packing.Tail =
+            packing?.tail
+            ?? Packing.Tail(
+                start: end, baseOffset: (old?.name ?? name).metadataOffset, time: now.milliseconds,
+                oldestPack: name.metadataOffset)
+        packing = Packing(series: pack.series, newestPack: name.metadataOffset, tail: tail)
+    }
+
+    private mutating func continueManifest(_ previous: RemoteIndex) throws(RemoteError) {
         let pointer = previous.pointer
         previous.objects.readAhead.append(previous.item(pointer.name, .producers, pointer.producers))
         manifest = try previous.root()
@@ -55,7 +90,23 @@ package struct ManifestBuilder {
         (stable, candidate, producers) = (states[0], states.dropFirst().first, states[states.count - 1])
         first = (pointer.firstEnd, pointer.firstBytes, pointer.firstTime)
         (newestTime, disorderMs) = (pointer.newestTime, pointer.disorderMs)
-        guard start >= pointer.firstEnd else { return }
+        packing = pointer.name.history == name.history ? pointer.packing : nil
+        if let tail = pointer.tail, name.pack == nil {
+            let merge = try TailMerge(previous, tail, logStart: start)
+            (manifest, aborted) = (merge.manifest, merge.aborted)
+            packing?.tail = nil
+            afterTail = exchange(&producers, with: ProducerTracker(at: merge.start))
+            if pointer.firstEnd > tail.start { first = nil }
+        }
+        if start >= pointer.firstEnd { try dropDeletedSegments(of: previous) }
+        // A trim may have written it into a pack.
+        if name.pack == nil, let page = manifest.pages.first, page.name.pack != nil {
+            manifest.pages[0] = makePage(try previous.segments(of: page))
+        }
+    }
+
+    private mutating func dropDeletedSegments(of previous: RemoteIndex) throws(RemoteError) {
+        let start: Offset = start
         manifest.pages.removeAll { $0.end <= start }
         manifest.segments.removeAll { $0.end <= start }
         var oldest = manifest.segments
@@ -64,7 +115,11 @@ package struct ManifestBuilder {
             if oldest.count < page.segmentCount { manifest.pages[0] = makePage(oldest) }
         }
         first = oldest.first.map { ($0.end, $0.byteCount, $0.time) }
+        if let name = oldest.first?.name, name.pack != nil { packing?.tail?.oldestPack = name.metadataOffset }
     }
+
+    /// The end of the tail, until all of it was appended again.
+    package var mergeEnd: Offset? { afterTail?.offset }
 
     package var end: Offset { producers.offset }
     package var lastEpoch: LeaderEpoch { manifest.epochs.last?.epoch ?? .unknown }
@@ -105,13 +160,16 @@ package struct ManifestBuilder {
                 manifest.epochs.append((LeaderEpoch(header.partitionLeaderEpoch), Offset(header.baseOffset)))
             }
             if let transaction = producers.append(
-                span.extracting(position..<position + header.sizeInBytes), header, times: times, now: now)
+                span.extracting(position..<position + header.sizeInBytes), header, times: times, now: now),
+                afterTail == nil
             {
                 aborted.append((transaction, Offset(header.baseOffset)))
             }
             if header.recordCount > 0 { maxTimestamp = max(maxTimestamp, header.maxTimestamp) }
             newestTime = max(newestTime, maxTimestamp)
-            if header.maxTimestamp >= 0 { disorderMs = max(disorderMs, newestTime - header.maxTimestamp) }
+            if header.maxTimestamp >= 0, afterTail == nil {
+                disorderMs = max(disorderMs, newestTime - header.maxTimestamp)
+            }
             position += header.sizeInBytes
         }
         checksum = chunks.add(block.span.bytes.extracting(chunkStart..<position), end: end, after: checksum)
@@ -120,6 +178,14 @@ package struct ManifestBuilder {
         // With room for the chunk table.
         if blocks.count == 2 { bytes.reserveCapacity(sizes.segmentBytes + sizes.segmentBytes / 256) }
         bytes += block
+        resumeAfterTail()
+    }
+
+    /// Inlined, it crashes the optimizer of Swift 6.3.
+    @inline(never)
+    private mutating func resumeAfterTail() {
+        guard let state = afterTail, state.offset == producers.offset else { return }
+        (producers, afterTail) = (state, nil)
     }
 
     /// Passes offsets that compaction has left without batches.
@@ -141,6 +207,7 @@ package struct ManifestBuilder {
     package mutating func endSegment() { if !blocks.isEmpty { addSegment() } }
 
     private mutating func addSegment() {
+        invariant(afterTail == nil, "a merged tail is one segment")
         var segment = Extent(nextName())
         (segment.end, segment.lastStable, segment.byteCount) = (
             end, producers.lastStableOffset, Int64(bytes.count)
@@ -154,14 +221,16 @@ package struct ManifestBuilder {
             segment.chunks = ObjectRange(of: encoded, at: bytes.count)
             bytes += encoded
         }
+        // In a pack, the aborted transactions follow the segment.
+        let indexPosition: Int = name.pack == nil ? 0 : bytes.count
         if !bytes.isEmpty { add(exchange(&bytes, with: []), segment.name, .log) }
         if let offset = aborted.map(\.transaction.firstOffset).min() {
             let index = RemoteItem.encode(aborted: exchange(&aborted, with: []))
-            (segment.firstAborted, segment.index) = (offset, ObjectRange(of: index))
+            (segment.firstAborted, segment.index) = (offset, ObjectRange(of: index, at: indexPosition))
             add(index, segment.name, .aborted)
         }
         first = first ?? (segment.end, segment.byteCount, segment.time)
-        if manifest.segments.count >= sizes.pageSegments {
+        if manifest.segments.count >= (name.pack == nil ? sizes.pageSegments : sizes.tailPageSegments) {
             manifest.pages.append(makePage(exchange(&manifest.segments, with: [])))
         }
         manifest.segments.append(segment)
@@ -174,6 +243,7 @@ package struct ManifestBuilder {
         let encoded = RemoteManifest(segments: segments).encode()
         page.index = ObjectRange(of: encoded)
         add(encoded, page.name, .page)
+        if name.pack != nil { packedPages.append((page, encoded)) }
         return page
     }
 
@@ -200,19 +270,32 @@ package struct ManifestBuilder {
             total.byteCount, total.segmentCount, total.time
         )
         (pointer.firstEnd, pointer.firstBytes, pointer.firstTime) = first ?? (end, 0, 0)
-        pointer.disorderMs = disorderMs
+        (pointer.disorderMs, pointer.packing) = (disorderMs, packing)
+        if let tail = packing?.tail {
+            let extents: [Extent] = (manifest.pages + manifest.segments).filter { $0.end > tail.start }
+            pointer.packing?.tail?.byteCount = extents.reduce(0) { $0 + $1.byteCount }
+        }
         pointer.openTransactions = Int64(producers.openTransactions.count)
         var state = RemoteLogState(start: start, manifest: pointer)
         state.startEpoch = manifest.epochs.first?.epoch ?? .unknown
         return state
     }
 
+    /// Retention and the merge will read them.
+    package func rememberPages(in index: RemoteIndex) {
+        for (page, bytes) in packedPages {
+            let item: RemoteItem = index.item(page.name, .page, page.index)
+            index.objects.add(item, item.decode(bytes))
+        }
+    }
+
     private mutating func nextName() -> ObjectName {
-        name.nonce &+= 1
+        if name.pack == nil { name.nonce &+= 1 }
         return name
     }
 
     private mutating func add(_ bytes: [UInt8], _ name: ObjectName, _ kind: BucketLayout.Kind) {
         objects.append((BucketLayout.key(name, kind, of: partition), bytes))
+        self.name.pack?.position += Int32(bytes.count)
     }
 }

@@ -3,7 +3,9 @@ package import Vocabulary
 
 /// Reads a manifest's objects in offset order, which verifies their checksums, and continues after those that fail.
 package struct ManifestCheck {
-    private static let readAheadMax: Int = 16
+    private static let readAheadMax: Int = 64
+    private static let readAheadBytesMax: Int = 16 << 20
+    private static let bytesMax: Int64 = 64 << 20
 
     /// Nil once everything was read.
     package private(set) var next: Offset?
@@ -18,20 +20,41 @@ package struct ManifestCheck {
 
     package init(from offset: Offset) { next = offset }
 
-    /// Stops after a few segments. After `pending`, the next call continues where this one stopped.
+    /// Stops after so many segments, or earlier if they are large. After `pending`, the next call continues where this
+    /// one stopped.
     package mutating func run(_ index: RemoteIndex, segmentsMax: Int) throws(RemoteError) {
+        do { try check(index, segmentsMax: segmentsMax) } catch {
+            if case .pending = error { readAhead(index, segmentsLeft: segmentsMax - segmentCount) }
+            throw error
+        }
+    }
+
+    private func readAhead(_ index: RemoteIndex, segmentsLeft: Int) {
+        guard hasReadProducers, let next else { return index.readRootAhead() }
+        let current: [RemoteItem] = Array(items.prefix(Self.readAheadMax))
+        let bytes: Int = current.reduce(0) { $0 + Int($1.range.byteCount) }
+        index.objects.readAhead += current
+        index.objects.optionally { () throws(RemoteError) in
+            let later: [RemoteItem] = try index.blocks(
+                after: items.isEmpty ? next : segmentEnd,
+                countMax: min(Self.readAheadMax - current.count, segmentsLeft - 1),
+                bytesMax: min(Self.readAheadBytesMax, Int(Self.bytesMax - byteCount)) - bytes)
+            index.objects.readAhead += later
+        }
+    }
+
+    private mutating func check(_ index: RemoteIndex, segmentsMax: Int) throws(RemoteError) {
         if !hasReadProducers {
             guard try read({ () throws(RemoteError) in try index.root() }) != nil else { return next = nil }
             _ = try read { () throws(RemoteError) in try index.producers() }
             hasReadProducers = true
         }
-        while let offset = next, segmentCount < segmentsMax {
+        while let offset = next, segmentCount < segmentsMax, byteCount < Self.bytesMax || !items.isEmpty {
             if items.isEmpty {
                 try beginSegment(after: offset, in: index)
                 if items.isEmpty { continue }
             }
             while let item = items.first {
-                index.objects.readAhead += items.dropFirst().prefix(Self.readAheadMax)
                 let isIntact = try read { () throws(RemoteError) in try index.objects.get(item) } != nil
                 if isIntact, item.hasRecords { byteCount += Int64(item.range.byteCount) }
                 // One line for each object.

@@ -1,17 +1,24 @@
 package import Metadata
+import Vocabulary
 
 /// Visits every object that a manifest refers to, with one page in memory at a time.
 package struct ManifestWalk {
     private var pages: ArraySlice<Extent>?
 
-    package init() {}
+    private let includesPacks: Bool
+
+    /// - Parameter includesPacks: without it, the tail is not even read.
+    package init(includesPacks: Bool = true) { self.includesPacks = includesPacks }
 
     /// After `pending`, the next call continues where this one stopped.
     /// - Parameter other: the pages that it shares with this manifest are left out, with their segments.
     package mutating func run(
         _ index: RemoteIndex, except other: RemoteIndex? = nil,
-        _ visit: (ObjectName, BucketLayout.Kind) -> Void
+        _ body: (ObjectName, BucketLayout.Kind) -> Void
     ) throws(RemoteError) {
+        func visit(_ name: ObjectName, _ kind: BucketLayout.Kind) {
+            if includesPacks || name.pack == nil { body(name, kind) }
+        }
         func visitAll(_ segments: [Extent]) {
             for segment in segments {
                 if !segment.blocks.isEmpty { visit(segment.name, .log) }
@@ -20,7 +27,8 @@ package struct ManifestWalk {
         }
         if pages == nil {
             let (root, shared) = try (index.root(), Set(other?.root().pages.map(\.name) ?? []))
-            pages = root.pages.filter { !shared.contains($0.name) }[...]
+            let end: Offset = (includesPacks ? nil : index.pointer.tail?.start) ?? Offset(.max)
+            pages = root.pages.filter { !shared.contains($0.name) && $0.end <= end }[...]
             visit(index.pointer.name, .manifest)
             visitAll(root.segments)
         }

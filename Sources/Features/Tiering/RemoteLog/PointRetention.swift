@@ -14,6 +14,7 @@ package struct PointRetention {
         private let stableEnds: [TopicIDPartition: Offset]
         /// The manifests of the partitions that are behind. They can be older than those of an earlier point.
         package let carried: [TopicIDPartition: RemoteLogState.Manifest]
+        package private(set) var packs: PackUse = PackUse()
 
         package var id: Int64 { BucketLayout.offset(in: name) ?? 0 }
 
@@ -38,6 +39,7 @@ package struct PointRetention {
                 topics[key.topic, default: []] += repeatElement(0..<0, count: skipped) + [log.start..<end]
             }
             self.init(name: name, time: point.time, topics: topics, carried: carried, stableEnds: stableEnds)
+            packs = PackUse(logs)
         }
 
         /// Whether it has records that were committed after one point, and deleted before the other.

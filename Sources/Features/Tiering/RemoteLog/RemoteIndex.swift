@@ -27,14 +27,45 @@ package struct RemoteIndex {
         try objects.get(item(page.name, .page, page.index)).manifest.segments
     }
 
+    private var rootItems: [RemoteItem] {
+        [item(pointer.name, .manifest, pointer.segments), item(pointer.name, .producers, pointer.producers)]
+    }
+
     /// Spares the writer of the manifest the requests to read it back for its next upload.
     package func remember(object bytes: [UInt8]) {
-        for item in [
-            item(pointer.name, .manifest, pointer.segments),
-            item(pointer.name, .producers, pointer.producers),
-        ] {
-            objects.add(item, item.decode(Array(bytes[item.range.bytes])))
+        for item in rootItems { objects.add(item, item.decode(Array(bytes[item.range.bytes]))) }
+    }
+
+    /// It has a successor, so it may leave the cache first.
+    package func markReplaced() { rootItems.forEach(objects.cache.passed) }
+
+    package func readRootAhead() { objects.readAhead += rootItems.filter { !objects.has($0) } }
+
+    /// The blocks of the segments that end after `offset`, up to either limit. Their pages load together.
+    func blocks(after offset: Offset, countMax: Int, bytesMax: Int) throws(RemoteError) -> [RemoteItem] {
+        var (items, bytes, count): ([RemoteItem], Int64, Int64) = ([], 0, 0)
+        for page in try root().pages where page.end > offset && bytes < bytesMax && count < countMax {
+            objects.readAhead.append(item(page.name, .page, page.index))
+            (bytes, count) = (bytes + page.byteCount, count + page.segmentCount)
         }
+        bytes = 0
+        try forEachSegment(after: offset) { segment in
+            for block in segment.blocks where block.end > offset && bytes < bytesMax && items.count < countMax
+            {
+                items.append(item(segment.name, .batches, block.range))
+                bytes += Int64(block.range.byteCount)
+            }
+            return bytes < bytesMax && items.count < countMax
+        }
+        return items
+    }
+
+    /// About `maxBytes` of batches, whose small segments are downloaded side by side.
+    package func gatherBatches(from offset: Offset, maxBytes: Int) throws(RemoteError) -> [UInt8] {
+        let items: [RemoteItem] = try blocks(after: offset, countMax: 128, bytesMax: maxBytes)
+        objects.readAhead += items.filter { !objects.has($0) }
+        for item in items { _ = try objects.get(item) }
+        return try RemoteReader(self, bound: pointer.end).batches(from: offset, maxBytes: maxBytes).bytes
     }
 
     /// Visits the segments that end after `offset`, while `body` returns true.

@@ -37,6 +37,12 @@ package struct RemoteItem: Hashable, Sendable {
         return BucketLayout.key(name, kind, of: partition)
     }
 
+    /// Within the object at `key`.
+    package var storedBytes: Range<Int> {
+        let start = Int(name.pack?.position ?? 0)
+        return start + range.bytes.lowerBound..<start + range.bytes.upperBound
+    }
+
     package var hasRecords: Bool { content == .batches }
 
     /// Whether both are records, and this begins in the object where the other ends.
@@ -50,7 +56,7 @@ package struct RemoteItem: Hashable, Sendable {
 
     package func decode(_ bytes: [UInt8]) -> Result<Value, ObjectError> {
         guard bytes.count == range.byteCount, crc32c(bytes.span.bytes, seed: seed) == range.checksum else {
-            return .failure(ObjectError(.corrupt, "\(key) is corrupt in bytes \(range.bytes)"))
+            return .failure(ObjectError(.corrupt, "\(key) is corrupt in bytes \(storedBytes)"))
         }
         if content == .batches || content == .producers { return .success(Value(bytes: bytes)) }
         var input = FieldReader(slice: bytes[...])

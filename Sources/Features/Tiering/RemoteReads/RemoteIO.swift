@@ -175,7 +175,7 @@ package final class RemoteIO {
             $0.history == first.name.history
         }
         let url = sources == nil ? source.map(remote.located)?.url : source?.url
-        let range = first.range.bytes.lowerBound..<items[items.count - 1].range.bytes.upperBound
+        let range = first.storedBytes.lowerBound..<items[items.count - 1].storedBytes.upperBound
         send(.get(first.key, range), at: url, partSizes: sizes) { response in
             .success(zip(items, response.parts(of: sizes)).map { $0.decode($1) })
         } completion: { [unowned self] (result: Result<[RemoteCache.Loaded], ObjectError>) in

@@ -35,6 +35,10 @@ package final class LogUploader {
         var failures: (count: Int, reason: String) = (0, "")
         /// The manifest of the last upload, unless another was tried since: see `Manifest.directlyFollows`.
         var lastManifest: ObjectName?
+        /// Of the last DeleteRecords. Another would force the merge of every tail that shares a pack with this one.
+        var deletionTime: Instant?
+
+        var isUploadingCut: Bool { cut != nil && startAtCut != Offset(.max) }
 
         init(_ partition: Partition, epoch: LeaderEpoch) { (self.partition, self.epoch) = (partition, epoch) }
     }
@@ -88,6 +92,8 @@ package final class LogUploader {
         advance(entry)
     }
 
+    package func noteDeletion(in partition: Partition) { entry(for: partition)?.deletionTime = loop.now }
+
     /// For followers too.
     package func advanceReupload(of partition: Partition) { reuploads.advance(partition) }
 
@@ -115,6 +121,7 @@ package final class LogUploader {
     }
 
     package func uploadCuts() {
+        var due: [Entry] = []
         for key in entries.keys.sorted() {
             guard let entry = entries[key] else { continue }
             guard let cut = entry.cut else {
@@ -123,8 +130,43 @@ package final class LogUploader {
             }
             (entry.dueEnd, entry.dirtySince) = (max(entry.dueEnd, cut.end), nil)
             entry.startAtCut = entry.partition.tier.logStart
-            advance(entry)
+            due.append(entry)
         }
+        pack(due)
+        due.forEach(advance)
+    }
+
+    /// Starts the uploads that are small enough to share an object.
+    private func pack(_ due: [Entry]) {
+        let policy: PackPolicy = loop.packPolicy
+        var members: [(entry: Entry, member: PackWriter.Member)] = due.compactMap { entry in
+            packMember(for: entry, policy).map { (entry, $0) }
+        }
+        if members.count < loop.remote.storage.sizes.packedPartitionsMin {
+            members.removeAll { $0.member.order.previous.manifest?.tail == nil }
+        }
+        for (entry, _) in members { (entry.isBusy, entry.lastManifest) = (true, nil) }
+        PackWriter(loop: loop, controller: controller, store: store, budget: budget)
+            .write(members.map(\.member), random: &random)
+    }
+
+    private func packMember(for entry: Entry, _ policy: PackPolicy) -> PackWriter.Member? {
+        let (partition, log) = (entry.partition, entry.partition.tier.log ?? RemoteLogState())
+        guard !entry.isBusy, isCurrent(entry), !reuploads.isPending(for: partition),
+            entry.deletionTime.map({ loop.now.milliseconds(since: $0) >= policy.tailMs }) ?? true,
+            let config = topics[partition.topicID]?.config.log, policy.series(for: config) != nil,
+            let reader = partition.reader, let end = entry.cut?.end,
+            case let from = log.manifest?.end ?? max(log.start, reader.startOffset),
+            reader.startOffset <= from,
+            from < end || log.start >= log.manifest?.firstEnd ?? Offset(.max),
+            case let byteCount = from < end ? max(1, reader.byteCount(from: from, bound: end)) : 0,
+            let series = policy.series(extending: log, by: byteCount, config),
+            let order = order(for: entry, isBacklog: false)
+        else { return nil }
+        return PackWriter.Member(
+            order: order, series: series, byteCount: byteCount,
+            isWanted: { [unowned self] in entries[partition.key] === entry && isCurrent(entry) },
+            completion: { [unowned self] in conclude(entry, $0) })
     }
 
     package func cancelCuts() {
@@ -201,11 +243,8 @@ package final class LogUploader {
         if entry.isBusy { return }
         let log = partition.tier.log ?? RemoteLogState()
         let uploaded = log.manifest?.end ?? max(log.start, reader.startOffset)
-        let isOutdated =
-            log.manifest.map {
-                log.start >= $0.firstEnd
-                    || $0.isBackup && entry.compared != (reader.cutCount, reader.startOffset)
-            } ?? false
+        let isOutdated: Bool =
+            log.manifest.map { self.isOutdated($0, start: log.start, entry, reader) } ?? false
         if entry.cut != nil, partition.tier.logStart > entry.startAtCut,
             !Canary.trimsDuringRestorePoint.isChosen
         {
@@ -223,6 +262,19 @@ package final class LogUploader {
         entry.isBusy = true
         if isBacklog(entry, upTo: end) { backlogQueue.append(entry) } else { queue.append(entry) }
         startUploads()
+    }
+
+    /// Whether the manifest must be replaced even without new records.
+    private func isOutdated(
+        _ manifest: RemoteLogState.Manifest, start: Offset, _ entry: Entry, _ reader: LogReader
+    ) -> Bool {
+        let isTrimmed: Bool = start >= manifest.firstEnd
+        guard manifest.tail != nil, let config = topics[entry.partition.topicID]?.config.log else {
+            return isTrimmed || manifest.isBackup && entry.compared != (reader.cutCount, reader.startOffset)
+        }
+        // The next pack drops the deleted segments at no cost.
+        return isTrimmed && (entry.isUploadingCut || !uploads(entry.partition))
+            || loop.packPolicy.mustMerge(manifest, config)
     }
 
     private func isBacklog(_ entry: Entry, upTo end: Offset) -> Bool {
@@ -261,7 +313,8 @@ package final class LogUploader {
             ) { [unowned self] result in
                 switch result {
                 case .failure(let error): finish(entry, of: order, error)
-                case .success(let state):
+                case .success:
+                    let state: RemoteLogState = source.result ?? order.previous
                     commit(state, from: source, of: entry) {
                         (entry.compared, entry.lastManifest) = (
                             version, state == order.previous ? lastManifest : state.manifest?.name
@@ -308,8 +361,7 @@ package final class LogUploader {
             committed()
             return finish(entry, of: order, nil)
         }
-        // Retention may have been running when tiering was turned on.
-        let state = order.previous.manifest == nil ? state.trimmed(to: order.reader.startOffset) : state
+        let state = order.recorded(state)
         controller.submit(
             .remote(.commit(order.partition, entry.epoch, previous: order.previous.manifest?.name, state))
         ) { [unowned self] outcome in
@@ -340,7 +392,11 @@ package final class LogUploader {
 
     private func finish(_ entry: Entry, of order: UploadSource.Order, _ error: RemoteError?) {
         running = (running.count - 1, running.backlogs - (order.isBacklog ? 1 : 0))
-        defer { startUploads() }
+        conclude(entry, error)
+        startUploads()
+    }
+
+    private func conclude(_ entry: Entry, _ error: RemoteError?) {
         guard entries[entry.partition.key] === entry else { return }
         if case .local(.stale)? = error { entry.wasOvertaken = true } else { entry.wasOvertaken = false }
         entry.partition.tier.holdCompaction(entry.wasOvertaken || entry.cut != nil)

@@ -109,7 +109,13 @@ package final class RemoteRetention {
         guard let epoch = partition.epochLed, start > partition.tier.logStart,
             start <= partition.highWatermark, !partition.tier.defersRetention()
         else { return }
-        controller.submit(.remote(.trim(partition.key, epoch, start: start))) { [unowned loop] outcome in
+        // The packs of another series would outlast the records.
+        let config: LogConfig = loop.configs.config(of: partition.id.topic, in: loop.image).log
+        let series: Int64? = partition.tier.log?.manifest?.packing?.series
+        let command: RemoteCommand =
+            series != nil && series == loop.packPolicy.series(for: config)
+            ? .expire(partition.key, epoch, start: start) : .trim(partition.key, epoch, start: start)
+        controller.submit(.remote(command)) { [unowned loop] outcome in
             guard outcome.error == nil else { return }
             loop.log(
                 .info, "Retention deleted records of a tiered partition.",

@@ -8,7 +8,17 @@ import RemoteReads
 import Replicas
 import Vocabulary
 
-/// Writes the objects of one `UploadSource`, several at a time, and verifies each.
+/// Builds the objects of one upload. `next` runs in the work pool.
+protocol ObjectSource: AnyObject {
+    var isBacklog: Bool { get }
+    /// An estimate of what `next` returns.
+    var nextByteCount: Int { get }
+    var isExhausted: Bool { get }
+
+    func next(_ objects: RemoteObjects) throws(RemoteError) -> [ManifestBuilder.Object]
+}
+
+/// Writes the objects of one `ObjectSource`, several at a time, and verifies each.
 final class Upload {
     private typealias Completion = (ObjectError?) -> Void
 
@@ -22,20 +32,20 @@ final class Upload {
     private unowned let loop: ControlEnvironment
     private unowned let budget: UploadBudget
     private unowned let store: StoreMonitor
-    private let source: UploadSource
+    private let source: any ObjectSource
     private let isWanted: () -> Bool
-    private let completion: (Result<RemoteLogState, RemoteError>) -> Void
+    private let completion: (Result<Void, RemoteError>) -> Void
     private let startedAt: Instant
     private var succeededAt: Instant
     /// Of the store that has the objects so far.
     private var marker: UInt64?
     private var inFlight: Int = 0
     private var isReading: Bool = false
-    private var outcome: Result<RemoteLogState, RemoteError>?
+    private var outcome: Result<Void, RemoteError>?
 
     init(
-        _ source: UploadSource, loop: ControlEnvironment, budget: UploadBudget, store: StoreMonitor,
-        isWanted: @escaping () -> Bool, completion: @escaping (Result<RemoteLogState, RemoteError>) -> Void
+        _ source: any ObjectSource, loop: ControlEnvironment, budget: UploadBudget, store: StoreMonitor,
+        isWanted: @escaping () -> Bool, completion: @escaping (Result<Void, RemoteError>) -> Void
     ) {
         (self.store, startedAt, succeededAt) = (store, loop.now, loop.now)
         (self.source, self.loop, self.budget, self.isWanted, self.completion) = (
@@ -50,16 +60,13 @@ final class Upload {
         if !isWanted() || marker != current { outcome = .failure(.local(.stale)) }
         if let outcome { return inFlight == 0 ? completion(outcome) : () }
         isReading = true
-        let order = source.order
-        let reserved = min(
-            order.sizes.segmentBytes,
-            order.reader.byteCount(from: order.isBackup ? 0 : order.previous.end, bound: order.end))
-        budget.reserve(reserved, isBacklog: order.isBacklog) { [self] in
+        let reserved: Int = source.nextByteCount
+        budget.reserve(reserved, isBacklog: source.isBacklog) { [self] in
             loop.remote.run(source.next) { [self] result in
                 let objects = (try? result.get()) ?? []
                 if case .failure(let error) = result { outcome = .failure(error) }
                 (outcome, inFlight) = (
-                    outcome ?? source.result.map { .success($0) }, inFlight + objects.count
+                    outcome ?? (source.isExhausted ? .success(()) : nil), inFlight + objects.count
                 )
                 for object in objects {
                     store.prepare { [self] error in
@@ -92,7 +99,7 @@ final class Upload {
     }
 
     private func write(_ object: ManifestBuilder.Object, then next: @escaping Completion) {
-        budget.pace(object.bytes.count, isBacklog: source.order.isBacklog) { [self] in
+        budget.pace(object.bytes.count, isBacklog: source.isBacklog) { [self] in
             loop.remote.send(.put(object.key, object.bytes)) { result in
                 if case .failure(let error) = result { next(error) } else { next(nil) }
             }

@@ -8,7 +8,7 @@ import RemoteLog
 import Vocabulary
 
 /// Reads a leader's log into the objects of its next manifest. Runs in the work pool.
-final class UploadSource {
+final class UploadSource: ObjectSource {
     struct Order {
         let partition: TopicIDPartition
         let reader: LogReader
@@ -20,10 +20,15 @@ final class UploadSource {
         let end: Offset
         /// After this offset, what does not fill a segment may wait for more records.
         let dueEnd: Offset
-        let name: ObjectName
+        var name: ObjectName
         let sizes: RemoteSizes
         let producerExpirationMs: Int64
         let now: Moment
+
+        /// Retention may have been running when tiering was turned on.
+        func recorded(_ state: RemoteLogState) -> RemoteLogState {
+            previous.manifest == nil ? state.trimmed(to: reader.startOffset) : state
+        }
     }
 
     /// A backlog is recorded in steps, between which other partitions upload.
@@ -40,6 +45,15 @@ final class UploadSource {
 
     init(_ order: Order) { (self.order, cuts) = (order, order.reader.cutCount) }
 
+    var isBacklog: Bool { order.isBacklog }
+    var isExhausted: Bool { result != nil }
+
+    var nextByteCount: Int {
+        let tailBytes = Int(order.name.pack == nil ? order.previous.manifest?.tail?.byteCount ?? 0 : 0)
+        let from: Offset = order.isBackup ? 0 : order.previous.end
+        return min(order.sizes.segmentBytes, tailBytes + order.reader.byteCount(from: from, bound: order.end))
+    }
+
     /// - Returns: the objects of one segment, and at the end the manifest too.
     func next(_ objects: RemoteObjects) throws(RemoteError) -> [ManifestBuilder.Object] {
         if builder == nil { builder = try makeBuilder(objects) }
@@ -47,7 +61,17 @@ final class UploadSource {
             result = order.previous
             return []
         }
-        guard try RemoteError.wrapping(readBlock) else { throw .pending }
+        if let end = builder!.mergeEnd {
+            try mergeBlock(upTo: end, objects)
+            throw .pending
+        }
+        if let lost, builder!.end < lost.upperBound {
+            builder!.endSegment()
+            builder!.markLost(upTo: lost.upperBound)
+        }
+        guard try RemoteError.wrapping({ () throws(LogError) in try readBlock(upTo: order.end) }) else {
+            throw .pending
+        }
         builder!.endSegment()
         segmentCount += 1
         guard isComplete(at: builder!.end) else { return builder!.takeObjects() }
@@ -56,9 +80,28 @@ final class UploadSource {
             expiryTime: order.now.deletionTime)
         let last = builder!.takeObjects()
         if let manifest = result?.manifest, let object = last.last {
-            RemoteIndex(order.partition, manifest, objects).remember(object: object.bytes)
+            let index = RemoteIndex(order.partition, manifest, objects)
+            index.remember(object: object.bytes)
+            builder!.rememberPages(in: index)
+            if let old = order.previous.manifest { RemoteIndex(order.partition, old, objects).markReplaced() }
         }
         return last
+    }
+
+    /// A new or restored replica may lack the tail.
+    private func mergeBlock(upTo end: Offset, _ objects: RemoteObjects) throws(RemoteError) {
+        guard let manifest = order.previous.manifest, builder!.end < order.reader.startOffset else {
+            _ = try RemoteError.wrapping { () throws(LogError) in try readBlock(upTo: end) }
+            return
+        }
+        let bytes: [UInt8] = try RemoteIndex(order.partition, manifest, objects).gatherBatches(
+            from: builder!.end, maxBytes: order.sizes.blockBytes)
+        guard !bytes.isEmpty else {
+            throw .store(
+                ObjectError(.corrupt, "the manifest of \(order.partition) ends before offset \(end)"))
+        }
+        try RemoteError.wrapping { () throws(LogError) in try builder!.append(block: bytes, below: end) }
+        objects.unpinAll()
     }
 
     private func isComplete(at end: Offset) -> Bool {
@@ -99,16 +142,14 @@ final class UploadSource {
                 guard try matchesLog(manifest.byteCount) else {
                     return try make(after: nil, start: localStart)
                 }
-                guard order.end > manifest.end || start > previous.start else { return nil }
+                let merges: Bool = manifest.tail != nil && order.name.pack == nil
+                guard order.end > manifest.end || start > previous.start || merges else { return nil }
             }
-            var builder = try make(after: index, start: start)
+            let builder = try make(after: index, start: start)
             if !keepsSegments, try !matchesLog(builder.byteCount) {
                 return try make(after: nil, start: localStart)
             }
-            if localStart > manifest.end {
-                lost = manifest.end..<localStart
-                builder.markLost(upTo: localStart)
-            }
+            if localStart > manifest.end { lost = manifest.end..<localStart }
             return builder
         } catch {
             // A lost manifest is replaced if the local log still has all its records.
@@ -126,22 +167,22 @@ final class UploadSource {
     }
 
     /// - Returns: whether the segment is complete.
-    private func readBlock() throws(LogError) -> Bool {
+    private func readBlock(upTo end: Offset) throws(LogError) -> Bool {
         let (from, sizes) = (builder!.end, order.sizes)
-        guard from < order.end else { return true }
+        guard from < end else { return true }
         let history = order.reader.history
         let (bytes, endsSegment) = try order.reader.segmentBatches(
-            from: from, maxBytes: sizes.blockBytes, bound: order.end)
+            from: from, maxBytes: sizes.blockBytes, bound: end)
         let times = order.reader.appendTimes
         guard order.reader.cutCount == cuts else { throw .stale }
         if !bytes.isEmpty {
-            try builder!.append(block: bytes, below: order.end, epochs: history, times: times)
+            try builder!.append(block: bytes, below: end, epochs: history, times: times)
         } else if order.isBackup {
-            builder!.skip(to: order.end)
+            builder!.skip(to: end)
         } else {
             try builder!.append(
-                block: gapBatches(from.value..<order.end.value, leaderEpoch: builder!.lastEpoch.value),
-                below: order.end)
+                block: gapBatches(from.value..<end.value, leaderEpoch: builder!.lastEpoch.value),
+                below: end)
         }
         return endsSegment || builder!.segmentBytes + sizes.blockBytes > sizes.segmentBytes
     }

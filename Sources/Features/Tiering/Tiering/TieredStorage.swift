@@ -88,7 +88,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
             switch record {
             case .log(let key, _), .reupload(let key, _):
                 if let partition = loop.schedule.partition(key) { remoteLogChanged(of: partition) }
-            case .schedule, .source: break
+            case .schedule, .source, .erasedPack: break
             }
         }
     }
@@ -136,7 +136,8 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
     func trim(_ partition: Partition, to start: Offset) { retention.trim(partition, to: start) }
 
     func holdDeletion(in partition: Partition, until deadline: Instant) -> (() -> Bool)? {
-        cut.holdDeletion(in: partition, until: deadline)
+        uploader.noteDeletion(in: partition)
+        return cut.holdDeletion(in: partition, until: deadline)
     }
 
     func hasCheckedSegments(of partition: Partition) -> Bool { fileCheck.hasPassed(partition) }

@@ -35,7 +35,7 @@ private struct Fixture {
                 return (try body(RemoteIndex(key, try #require(state.manifest), view)), requests)
             } catch RemoteError.pending {
                 let item = try #require(view.wanted.first)
-                let loaded = objects[item.key].map { item.decode(Array($0[item.range.bytes])) }
+                let loaded = objects[item.key].map { item.decode(Array($0[item.storedBytes])) }
                 view.pin(item, loaded ?? .failure(ObjectError(.notFound, item.key)), now: start)
                 requests += 1
             }
@@ -65,15 +65,20 @@ private struct Fixture {
         return bytes
     }
 
-    mutating func upload(losing lost: Int = 0) throws {
+    mutating func upload(losing lost: Int = 0, packed: Bool = false) throws {
         var sizes = RemoteSizes()
-        (sizes.pageSegments, sizes.chunkBytes) = (4, chunkBytes)
-        let name = ObjectName(
+        (sizes.pageSegments, sizes.tailPageSegments, sizes.chunkBytes) = (4, 3, chunkBytes)
+        var name = ObjectName(
             history: .zero, metadataOffset: Int64(batches.count), leaderEpoch: 0, nonce: random.next())
-        let make = { [state] in
+        if packed { name.pack = ObjectName.PackPlace(series: 0, position: 7) }
+        let make = { [state, name] in
             try ManifestBuilder(key, after: $0, start: state.start, name: name, sizes: sizes, now: 0)
         }
         var builder = try state.manifest == nil ? make(nil) : read(make).value
+        while let end = builder.mergeEnd {
+            let block = try read { try $0.gatherBatches(from: builder.end, maxBytes: 1000) }.value
+            try builder.append(block: block, below: end)
+        }
         for _ in 0..<lost { _ = nextBatch() }
         if lost > 0 { builder.markLost(upTo: Offset(Int64(batches.count))) }
         for _ in 0..<Int.random(in: 1...6, using: &random) {
@@ -82,7 +87,9 @@ private struct Fixture {
             if Bool.random(using: &random) { builder.endSegment() }
         }
         state = builder.finish(isBackup: false, producerExpirationMs: 1000)
-        for object in builder.takeObjects() {
+        let written = builder.takeObjects()
+        let pack = (key: written[0].key, bytes: [UInt8](repeating: 0, count: 7) + written.flatMap(\.bytes))
+        for object in packed ? [pack] : written {
             #expect(objects.updateValue(object.bytes, forKey: object.key) == nil)
         }
     }
@@ -95,6 +102,40 @@ private struct Fixture {
 }
 
 struct RemoteLogTests {
+    @Test(arguments: 1...6 as ClosedRange<UInt64>)
+    func `packs, merges and trims in any order keep every batch and abort`(seed: UInt64) throws {
+        var log = try Fixture(seed: seed, uploads: 0, chunkBytes: 100)
+        for _ in 0..<40 {
+            if let end = log.state.manifest?.end.value, Int.random(in: 0..<4, using: &log.random) == 0 {
+                let start = log.state.start.value
+                log.state = log.state.trimmed(
+                    to: Offset(.random(in: start..<min(end, start + 40), using: &log.random)))
+            }
+            let (isPacked, before, old) = (
+                Int.random(in: 0..<5, using: &log.random) > 0, log.objects, log.state.manifest
+            )
+            try log.upload(packed: isPacked)
+            try log.dropUnreferenced()
+            let (manifest, start) = (try #require(log.state.manifest), log.state.start)
+            let packs = log.objects.keys.filter { $0.hasSuffix(".pack") }.compactMap(BucketLayout.offset)
+            #expect(packs.min() == manifest.tail?.oldestPack && (manifest.tail != nil) == isPacked)
+            if let old, manifest.extendsTail(of: old) {
+                let gone = Set(before.keys).subtracting(log.objects.keys).filter { !$0.hasSuffix(".pack") }
+                #expect(gone == (old.tail == nil ? [BucketLayout.key(old.name, .manifest, of: key)] : []))
+            }
+            let all = try log.read { try $0.gatherBatches(from: start, maxBytes: 1 << 20) }.value
+            #expect(all == log.batches[Int(start.value)...].flatMap(\.bytes))
+            let aborted = try log.read { try $0.aborted(in: start..<manifest.end) }.value
+            let expected = log.aborted.map(\.offsets).filter { $0.upperBound >= start.value }
+            #expect(aborted.map(\.firstOffset.value) == expected.map(\.lowerBound).sorted())
+            #expect(manifest.openTransactions == log.open.count && manifest.disorderMs <= 40)
+            var out = FieldWriter()
+            log.state.encode(to: &out)
+            var input = FieldReader(slice: out.bytes[...])
+            #expect(try RemoteLogState(from: &input) == log.state)
+        }
+    }
+
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func `reads by offset and by time agree with a list of the batches`(seed: UInt64) throws {
         var log = try Fixture(seed: seed, uploads: 25)

@@ -244,7 +244,24 @@ final class ObjectCollection {
                 || loop.image.remote[$0]?.manifest == nil && !behind.contains($0)
         }
         inLanes(keys, count: Self.concurrency, sweep) { [self] in
-            skippingRefusals(then: deletePoints).delete(superseded[...], then: deletePoints)
+            inSequence(owned[...], sweepPacks) { [self] in
+                skippingRefusals(then: deletePoints).delete(superseded[...], then: deletePoints)
+            }
+        }
+    }
+
+    /// The controller records no pack that is older than a restore point which has begun. So a later manifest can
+    /// refer to such a pack only if a complete point does.
+    private func sweepPacks(of source: RemoteSource, then next: @escaping () -> Void) {
+        guard loop.image.metadataVersion >= .packedTails else { return next() }
+        var use = PackUse(image.remote)
+        for other in leased.map(PackUse.init) + later.map(\.packs) { use.add(other) }
+        let end: Int64 = source.history == history ? point.id : .max
+        let isUnused = { [use] (key: String) in
+            BucketLayout.offset(in: key) ?? .max < end && !use.contains(key, of: source.history)
+        }
+        steps.list(BucketLayout(source.history).packs, at: source.url, where: isUnused) { [self] in
+            skippingRefusals(then: next).delete($0[...], at: source.url, then: next)
         }
     }
 
@@ -290,8 +307,10 @@ final class ObjectCollection {
         guard !isFull, let old = previous?[key]?.manifest else {
             return sweep.run(since: nil, skipping, then: next)
         }
-        if manifest?.directlyFollows(old) == true, old.name.history == history {
-            if !others.contains(where: { $0.name == old.name }) {
+        if manifest?.directlyFollows(old) == true || manifest?.extendsTail(of: old) == true,
+            old.name.history == history
+        {
+            if old.tail == nil, !others.contains(where: { $0.name == old.name }) {
                 superseded.append(BucketLayout.key(old.name, .manifest, of: key))
             }
             return next()

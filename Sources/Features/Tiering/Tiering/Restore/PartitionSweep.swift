@@ -25,7 +25,7 @@ struct PartitionSweep {
         var dropped: [UUID128: [String]] = [:]
         var roots = ArraySlice(
             others.map { ($0, RemoteLogState.Manifest?.none) } + (manifest.map { [($0, old)] } ?? []))
-        var walk = ManifestWalk()
+        var walk = ManifestWalk(includesPacks: false)
         let last = manifest?.metadataOffset(in: history) ?? pointID - 1
         steps.run { objects throws(RemoteError) in
             func index(_ pointer: RemoteLogState.Manifest) -> RemoteIndex {
@@ -33,7 +33,7 @@ struct PartitionSweep {
             }
             while let (root, other) = roots.first {
                 try walk.run(index(root), except: other.map(index)) { name, _ in used.insert(name.nonce) }
-                (roots, walk) = (roots.dropFirst(), ManifestWalk())
+                (roots, walk) = (roots.dropFirst(), ManifestWalk(includesPacks: false))
             }
             guard let old, floor == nil else { return }
             try walk.run(index(old), except: manifest.map(index)) { name, kind in
@@ -49,7 +49,7 @@ struct PartitionSweep {
                     steps.delete(dropped[source.history, default: []][...], at: source.url) {
                         let isOwn = source.history == history
                         guard isOwn || old == nil else { return proceed() }
-                        let after = floor ?? old?.metadataOffset(in: history)
+                        let after = floor ?? old.map { $0.name.history == history ? $0.baseOffset : -1 }
                         deleteUnlisted(
                             in: source, after: after, upTo: isOwn ? last : .max, except: used, steps,
                             then: proceed)

@@ -50,26 +50,41 @@ package struct PointCatalogue {
         var entries: [Entry] = []
         finder.histories { all in
             inSequence(all.filter { $0 == history ?? $0 }[...]) { id, next in
-                var found: [Entry] = []
-                finder.steps.list(BucketLayout(id).tombstones, at: finder.url) { marked in
-                    finder.steps.list(BucketLayout(id).points, at: finder.url) { points in
-                        finder.forEach(of: id) { stored, proceed in
-                            let isNew = BucketLayout(id).points + stored.name > points.last ?? ""
-                            found.append(
-                                Entry(
-                                    stored,
-                                    isExpired: !isNew
-                                        && PointFinder.isExpired(stored, marked: marked, points: points)))
-                            proceed()
-                        } then: {
-                            entries += found.reversed()
-                            next()
-                        }
-                    }
+                list(id) {
+                    entries += $0
+                    next()
                 }
             } then: {
                 if !entries.isEmpty { entries[0].warnings = finder.warnings }
                 completion(.success(entries))
+            }
+        }
+    }
+
+    /// Reads the newest point, and those without a label.
+    private func list(_ history: UUID128, then next: @escaping ([Entry]) -> Void) {
+        let layout = BucketLayout(history)
+        var (found, newest): ([Entry], StoredPoint?) = ([], nil)
+        finder.labels(of: history) { labels in
+            finder.steps.list(layout.tombstones, at: finder.url) { marked in
+                finder.steps.list(layout.points, at: finder.url) { points in
+                    let addLabel = { (name: String) -> Bool in
+                        guard let newest, let label = labels[name] else { return false }
+                        let isExpired: Bool = marked.contains(layout.tombstone(of: name))
+                        found.append(Entry(label, like: newest, isExpired: isExpired))
+                        return true
+                    }
+                    finder.forEach(of: history, skipping: addLabel) { stored, proceed in
+                        let isNew = layout.points + stored.name > points.last ?? ""
+                        let isExpired =
+                            !isNew && PointFinder.isExpired(stored, marked: marked, points: points)
+                        found.append(Entry(stored, isExpired: isExpired))
+                        newest = newest ?? stored
+                        proceed()
+                    } then: {
+                        next(found.reversed())
+                    }
+                }
             }
         }
     }
@@ -88,7 +103,7 @@ package struct PointCatalogue {
             if let time { return finder.point(of: history, at: time) { finish($0, topic: topic, or: "") } }
             finder.newest(
                 of: history,
-                where: { stored in
+                withTopics: { stored in
                     guard let topic else { return true }
                     return !Self.topics(of: stored, named: topic).isEmpty
                         && !MirrorConfig.isBeingRestored(topic, in: stored.image)
@@ -122,7 +137,8 @@ package struct PointCatalogue {
             return finish(stored, topic: name, or: "")
         }
         finder.newest(
-            of: stored.history, where: { Self.topics(of: $0, named: name).contains { $0.id != topic.id } }
+            of: stored.history,
+            withTopics: { Self.topics(of: $0, named: name).contains { $0.id != topic.id } }
         ) {
             let warning: String? = $0.map {
                 "Topic \(name) was deleted and created again, and this is the new one. For the earlier one, add --at \($0.point.time.milliseconds)."
@@ -168,12 +184,15 @@ package struct PointCatalogue {
 
 extension PointCatalogue.Entry {
     fileprivate init(_ stored: StoredPoint, isExpired: Bool) {
-        let (logs, keys) = (stored.image.remote, stored.image.remote.uploadedPartitions)
         self.init(
-            clusterID: stored.point.clusterID, history: stored.history, name: stored.name,
-            time: stored.point.time,
-            topicCount: Set(keys.map(\.topic)).count { stored.image.topic($0)?.isInternal == false },
-            remoteBytes: keys.reduce(0) { $0 + (logs[$1]?.manifest?.byteCount ?? 0) },
-            partitionsBehind: stored.point.behind.count, isExpired: isExpired)
+            PointLabel(name: stored.name, stored.point, stored.image), like: stored, isExpired: isExpired)
+    }
+
+    /// - Parameter stored: any point of the same history.
+    fileprivate init(_ label: PointLabel, like stored: StoredPoint, isExpired: Bool) {
+        self.init(
+            clusterID: stored.point.clusterID, history: stored.history, name: label.name, time: label.time,
+            topicCount: label.topicCount, remoteBytes: label.remoteBytes,
+            partitionsBehind: label.partitionsBehind, isExpired: isExpired)
     }
 }

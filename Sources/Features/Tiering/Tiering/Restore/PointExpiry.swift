@@ -182,7 +182,7 @@ final class PointExpiry {
         }.start()
     }
 
-    /// The parts of older points, and the tombstones of those that are gone.
+    /// The parts of older points, and the tombstones and labels of those that are gone.
     private func removeLeftovers(
         before newest: RestoreSchedule.Point, _ layout: BucketLayout, _ steps: BucketSteps,
         then next: @escaping () -> Void
@@ -191,11 +191,19 @@ final class PointExpiry {
         steps.list(
             layout.parts, where: { BucketLayout.offset(in: $0) ?? .max < newest.id && !used.contains($0) }
         ) { [self] parts in
-            names(below: layout.tombstones, steps) { [self] marked in
+            steps.list(layout.cluster) { [self] keys in
                 names(below: layout.points, steps) { points in
-                    steps.delete(
-                        (parts + marked.filter { !points.contains($0) }.map(layout.tombstone))[...],
-                        then: next)
+                    let present = Set(points)
+                    let unused: [String] = keys.filter { key in
+                        if key.hasPrefix(layout.tombstones) {
+                            return !present.contains(BucketLayout.fileName(of: key))
+                        }
+                        // A label is written before its point.
+                        return PointLabel(key: key).map {
+                            $0.name < newest.name && !present.contains($0.name)
+                        } ?? false
+                    }
+                    steps.delete((parts + unused)[...], then: next)
                 }
             }
         }

@@ -67,52 +67,85 @@ final class PointFinder {
         }
     }
 
+    /// By the names of their points.
+    func labels(of history: UUID128, then next: @escaping ([String: PointLabel]) -> Void) {
+        steps.list(BucketLayout(history).labels, at: url) {
+            next(Dictionary($0.compactMap(PointLabel.init(key:)).map { ($0.name, $0) }) { $1 })
+        }
+    }
+
     /// Visits a history's points from the newest on, while `body` calls its second argument.
+    /// - Parameter isSkipped: sees each name before its point is read.
     func forEach(
-        of history: UUID128, attempt: Int = 1, _ body: @escaping (StoredPoint, @escaping () -> Void) -> Void,
+        of history: UUID128, attempt: Int = 1,
+        skipping isSkipped: @escaping (String) -> Bool = { _ in false },
+        _ body: @escaping (StoredPoint, @escaping () -> Void) -> Void,
         then next: @escaping () -> Void
     ) {
         steps.list(BucketLayout(history).points, at: url) { [self] keys in
             inSequence(
                 keys.reversed().map(BucketLayout.fileName)[...],
                 { [self] name, proceed in
+                    if isSkipped(name) { return proceed() }
                     let skippedBefore = skipCount
                     load(name, of: history) { [self] found in
                         if let found { return body(found, proceed) }
                         let isReplaced = keys.last?.hasSuffix(name) == true && skipCount == skippedBefore
                         isReplaced && attempt < Self.attemptsMax
-                            ? forEach(of: history, attempt: attempt + 1, body, then: next) : proceed()
+                            ? forEach(
+                                of: history, attempt: attempt + 1, skipping: isSkipped, body, then: next)
+                            : proceed()
                     }
                 }, then: next)
         }
     }
 
+    func newest(of history: UUID128, then next: @escaping (StoredPoint?) -> Void) {
+        forEach(of: history, { found, _ in next(found) }, then: { next(nil) })
+    }
+
+    /// - Parameter isWanted: may depend only on what `PointLabel.topicsDigest` covers.
     func newest(
-        of history: UUID128, where isWanted: @escaping (StoredPoint) -> Bool = { _ in true },
+        of history: UUID128, withTopics isWanted: @escaping (StoredPoint) -> Bool,
         then next: @escaping (StoredPoint?) -> Void
     ) {
-        forEach(of: history, { isWanted($0) ? next($0) : $1() }, then: { next(nil) })
+        labels(of: history) { [self] labels in
+            var rejected: Set<UInt64> = []
+            forEach(of: history, skipping: { labels[$0].map { rejected.contains($0.topicsDigest) } ?? false })
+            {
+                found, proceed in
+                if isWanted(found) { return next(found) }
+                if let label = labels[found.name] { rejected.insert(label.topicsDigest) }
+                proceed()
+            } then: {
+                next(nil)
+            }
+        }
     }
 
     /// The newest point that is not after `time`.
     func point(of history: UUID128, at time: Timestamp, then next: @escaping (StoredPoint) -> Void) {
         var oldest: Timestamp?
-        newest(
-            of: history,
-            where: {
-                oldest = $0.point.time
-                return $0.point.time <= time
+        func isLater(_ pointTime: Timestamp) -> Bool {
+            oldest = pointTime
+            return pointTime > time
+        }
+        labels(of: history) { [self] labels in
+            forEach(of: history, skipping: { labels[$0].map { isLater($0.time) } ?? false }) {
+                found, proceed in
+                isLater(found.point.time) ? proceed() : next(found)
+            } then: { [self] in
+                let detail =
+                    oldest.map {
+                        "The oldest is \(($0.milliseconds - time.milliseconds + 999) / 1000) s later. "
+                    }
+                    ?? ""
+                fail(
+                    MetadataError(
+                        .resourceNotFound,
+                        "There is no restore point of that time. \(detail)remote.storage.restore.retention.ms sets how long they are kept."
+                    ))
             }
-        ) { [self] found in
-            if let found { return next(found) }
-            let detail =
-                oldest.map { "The oldest is \(($0.milliseconds - time.milliseconds + 999) / 1000) s later. " }
-                ?? ""
-            fail(
-                MetadataError(
-                    .resourceNotFound,
-                    "There is no restore point of that time. \(detail)remote.storage.restore.retention.ms sets how long they are kept."
-                ))
         }
     }
 

@@ -37,7 +37,7 @@ package final class PointReader {
     }
 
     private static let pageBytes: Int = 4 << 20
-    private static let verifiedSegments: Int = 8
+    private static let verifiedSegments: Int = 512
     private static let keepMs: Int64 = 60_000
 
     private unowned let loop: ControlEnvironment

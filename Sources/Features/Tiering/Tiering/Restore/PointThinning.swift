@@ -66,7 +66,7 @@ struct PointThinning {
         let deletePoint = { steps.delete([layout.points + name], then: next) }
         steps.onDataLoss { _ in deletePoint() }.point(layout.points + name) { _, image in
             let manifests = image.remote.uploadedPartitions.compactMap { key -> String? in
-                guard let sweep = sweeps[key], let own = image.remote[key]?.manifest,
+                guard let sweep = sweeps[key], let own = image.remote[key]?.manifest, own.tail == nil,
                     case let offset = own.metadataOffset(in: history),
                     offset > sweep.floor ?? -1, offset < sweep.manifest?.metadataOffset(in: history) ?? -1,
                     !sweep.others.contains(where: { $0.name == own.name })

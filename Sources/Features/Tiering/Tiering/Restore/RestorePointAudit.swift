@@ -22,6 +22,8 @@ final class RestorePointAudit {
     private var remaining: ArraySlice<TopicIDPartition>
     private var runningCount: Int = 0
     private var findings: Findings = [:]
+    /// The keys of all packs, once they are listed.
+    private var packs: Set<String>?
 
     init(
         of stored: StoredPoint, only keys: [TopicIDPartition]? = nil, _ steps: BucketSteps,
@@ -36,6 +38,7 @@ final class RestorePointAudit {
     }
 
     func advance() {
+        guard packs != nil else { return listPacks() }
         while completion != nil, runningCount < Self.concurrency, let key = remaining.popFirst() {
             guard let manifest = logs[key]?.manifest else { continue }
             runningCount += 1
@@ -47,6 +50,21 @@ final class RestorePointAudit {
         if runningCount == 0 { completion.take()?(findings) }
     }
 
+    private func listPacks() {
+        let histories = Set(
+            remaining.compactMap { logs[$0]?.manifest?.name }.filter { $0.pack != nil }.map(\.history))
+        var found: Set<String> = []
+        inSequence(sources.filter { histories.contains($0.history) }[...]) { [self] source, proceed in
+            steps.list(BucketLayout(source.history).packs, at: source.url) {
+                found.formUnion($0)
+                proceed()
+            }
+        } then: { [self] in
+            packs = found
+            advance()
+        }
+    }
+
     private func check(
         _ key: TopicIDPartition, _ manifest: RemoteLogState.Manifest, then next: @escaping (Damage?) -> Void
     ) {
@@ -56,9 +74,10 @@ final class RestorePointAudit {
             objects.sources = sources
             try walk.run(RemoteIndex(key, manifest, objects)) { name, kind in
                 unseen.insert(BucketLayout.key(name, kind, of: key))
-                histories.insert(name.history)
+                if name.pack == nil { histories.insert(name.history) }
             }
         } then: { [self] in
+            unseen = unseen.filter { packs?.contains($0) != true }
             inSequence(sources.filter { histories.contains($0.history) }[...]) { [self] source, proceed in
                 steps.forEachPage(
                     BucketLayout(source.history).prefix(of: key), after: nil, at: source.url,

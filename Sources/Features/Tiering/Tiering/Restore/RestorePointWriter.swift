@@ -163,11 +163,21 @@ final class RestorePointWriter {
                 let sources = image.remote.sources.map(loop.remote.storage.located)
                 assembly.keepTransactionsWhole(sources: sources, steps) { [unowned self] in
                     steps.run { _ in
-                        (assembly.fill(point).encode(), assembly.shortfall)
-                    } then: { [unowned self] bytes, shortfall in
-                        put(
-                            bytes, attempt, current, steps,
-                            finish: .finishPoint(id: attempt.id, digest: digest, shortfall))
+                        let whole: RestorePoint = assembly.fill(point)
+                        return (
+                            whole.encode(), PointLabel(name: attempt.name, whole, whole.image),
+                            assembly.shortfall
+                        )
+                    } then: {
+                        [unowned self]
+                        (bytes: [UInt8], label: PointLabel, shortfall: RestoreSchedule.Shortfall?) in
+                        let write: () -> Void = { [unowned self] in
+                            put(
+                                bytes, attempt, current, steps,
+                                finish: .finishPoint(id: attempt.id, digest: digest, shortfall))
+                        }
+                        guard image.metadataVersion >= .packedTails else { return write() }
+                        steps.send(.put(label.key(in: layout), [])) { _ in write() }
                     }
                 }
             }

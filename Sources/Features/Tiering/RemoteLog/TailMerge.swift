@@ -1,0 +1,32 @@
+import CommitLog
+import Metadata
+import Vocabulary
+
+/// Splits a manifest into its packed tail and the rest, so that the tail can be uploaded again as one segment.
+struct TailMerge {
+    /// Without the tail.
+    private(set) var manifest: RemoteManifest
+    /// The first offset of the tail that is not deleted.
+    let start: Offset
+    /// By the markers in the tail.
+    private(set) var aborted: [(transaction: AbortedTransaction, marker: Offset)] = []
+
+    /// Reads none of the tail's pages unless they have aborted transactions.
+    init(_ index: RemoteIndex, _ tail: Packing.Tail, logStart: Offset) throws(RemoteError) {
+        let start: Offset = max(tail.start, logStart)
+        (self.start, manifest) = (start, try index.root())
+        manifest.pages.removeAll { $0.end > tail.start || $0.end <= logStart }
+        manifest.segments = []
+        if let page = manifest.pages.last, page.name.pack != nil {
+            manifest.segments = try index.segments(of: page)
+            manifest.pages.removeLast()
+        }
+        var items: [RemoteItem] = []
+        try index.forEachSegment(after: start, where: \.hasAborted) { segment in
+            items.append(index.item(segment.name, .aborted, segment.index))
+            return true
+        }
+        index.objects.readAhead += items.filter { !index.objects.has($0) }
+        for item in items { aborted += try index.objects.get(item).aborted.filter { $0.marker >= start } }
+    }
+}
