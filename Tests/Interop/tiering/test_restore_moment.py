@@ -178,7 +178,7 @@ def test_a_trim_does_not_upload_a_compacted_log_again(start, bucket):
 
 def test_objects_that_cannot_be_deleted_do_not_keep_those_of_other_partitions(start, bucket):
     cluster = start()
-    cluster.create("t", [[1]] * 24, BACKED_UP)
+    cluster.create("t", [[1]] * 24, BACKED_UP | {"retention.bytes": "1000000"})  # Too small for packs.
     cluster.write("t", {partition: [b"personal" if partition else b"locked"] for partition in range(24)})
     wait_restore_point(cluster)
     locked = next(path for path in bucket.glob("*/topics/*/0/*.log") if b"locked" in path.read_bytes())

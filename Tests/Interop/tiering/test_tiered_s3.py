@@ -158,10 +158,10 @@ def test_the_probe_warns_of_a_versioned_bucket_under_a_prefix_that_needs_escapin
         assert "versioned, and no lifecycle rule" in needletail("config", "check", file, "--probe-bucket").stderr
 
 
-def test_a_slowly_written_partition_costs_two_requests_for_each_restore_point(new_cluster, bucket, proxy):
+def test_a_partition_that_cannot_use_packs_costs_two_requests_for_each_restore_point(new_cluster, bucket, proxy):
     count = 100
     cluster = new_cluster(1, properties(bucket.url("slow")) | {"remote.storage.upload.interval.ms": 3000}).start()
-    cluster.create("t", [[1]] * count, {"remote.storage.enable": "true"})
+    cluster.create("t", [[1]] * count, {"remote.storage.enable": "true", "retention.bytes": "1000000"})
     for round in range(3):
         if round == 2:
             proxy.requests.clear()
