@@ -1,4 +1,5 @@
 import Configuration
+import CoreProperties
 import HashTreeCollections
 import Metadata
 import Vocabulary
@@ -18,6 +19,13 @@ extension Controller {
                     throw MetadataError(.invalidRequest, "Null value not supported for : \(name)")
                 }
                 values[name] = catalogues[change.resource.kind]?[name]?.normalized(value) ?? value
+            }
+            // A client that replaces all configs may not know this one. Only naming it lifts the protection.
+            let protection: String = TopicProperties.deletionProtection.name
+            if change.resource.kind == .topic, values[protection] == nil,
+                effective(image)[TopicProperties.deletionProtection, of: change.resource] == true
+            {
+                values[protection] = image.config(change.resource)[protection]
             }
             return values
         }

@@ -16,6 +16,7 @@ from Support.clients.http_api import API
 from Support.clients.librdkafka import AdminClient
 from Support.cluster import STEADY_ROLES, Cluster
 from Support.features.mirroring import mirror
+from Support.formats.share_wire import call
 from Support.servers.split_cluster import SplitCluster
 
 
@@ -115,6 +116,19 @@ def test_no_client_deletes_a_protected_topic(cluster, topic):
     assert "deletion.protection.enable" in cluster.tool("topic", "delete", topic, "--force", code=1)
     assert API(cluster.servers[1].http_port).send("DELETE", f"topics/{topic}").error[1] == "POLICY_VIOLATION"
     cluster.tool("topic", "alter", topic, "--config", "deletion.protection.enable=false")
+    cluster.tool("topic", "delete", topic)
+
+
+def test_replacing_all_configs_lifts_the_protection_only_by_name(cluster, topic):
+    def replace(**configs):
+        configs = [{"name": name, "value": value} for name, value in configs.items()]
+        resource = {"resourceType": 2, "resourceName": topic, "configs": configs}
+        assert call(cluster.servers[0], "AlterConfigs", 2, resources=[resource])["responses"][0]["errorCode"] == 0
+
+    cluster.create(topic, [[1]], {"deletion.protection.enable": "true"})
+    replace(**{"retention.ms": "987654321"})
+    assert "deletion.protection.enable" in cluster.tool("topic", "delete", topic, code=1)
+    replace(**{"deletion.protection.enable": "false"})
     cluster.tool("topic", "delete", topic)
 
 
