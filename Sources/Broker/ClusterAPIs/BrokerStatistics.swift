@@ -11,7 +11,7 @@ import Vocabulary
 extension DescribeClusterResponse.Statistics {
     private static let clientsMax: Int = 1000
 
-    init(for request: DescribeClusterRequest, of loop: LoopEnvironment) {
+    init(for request: DescribeClusterRequest, of loop: LoopEnvironment, _ permissions: Permissions) {
         self.init()
         let (metrics, now) = (loop.broker.metrics, loop.turn.now)
         timeMs = now.timestamp.milliseconds
@@ -34,13 +34,17 @@ extension DescribeClusterResponse.Statistics {
                     })
             }
         }
-        if request.includeRates { addRates(byPartitionOf: Set(request.partitionRatesOf), loop) }
-        backlog = metrics.backlogs.samples(of: request.historyOfGroup.exact, now: now.instant).map {
-            DescribeClusterResponse.BacklogSample(
-                ageMs: now.instant.milliseconds(since: $0), waiting: $1.waiting, scheduled: $1.scheduled,
-                inFlight: $1.inFlight, oldestMs: $1.oldestMs)
+        if request.includeRates { addRates(byPartitionOf: Set(request.partitionRatesOf), loop, permissions) }
+        if permissions.allows(Access(.describe, group: request.historyOfGroup)) {
+            backlog = metrics.backlogs.samples(of: request.historyOfGroup.exact, now: now.instant).map {
+                DescribeClusterResponse.BacklogSample(
+                    ageMs: now.instant.milliseconds(since: $0), waiting: $1.waiting, scheduled: $1.scheduled,
+                    inFlight: $1.inFlight, oldestMs: $1.oldestMs)
+            }
         }
-        guard let topic = loop.topology.image.topicIDs[request.clientsOfTopic.exact] else { return }
+        guard let topic = loop.topology.image.topicIDs[request.clientsOfTopic.exact],
+            permissions.allows(Access(.describe, topic: request.clientsOfTopic))
+        else { return }
         clients = metrics.topicClients.rates(on: topic, now: now.instant).prefix(Self.clientsMax).map {
             rates in
             var entry = DescribeClusterResponse.ClientRates(
@@ -52,13 +56,24 @@ extension DescribeClusterResponse.Statistics {
         }
     }
 
-    /// Any other topic has one entry, for partition -1.
-    private mutating func addRates(byPartitionOf detailed: Set<String>, _ loop: LoopEnvironment) {
+    /// Any other topic has one entry, for partition -1. Those that the caller may not describe share one, so that the
+    /// sum is still the broker's.
+    private mutating func addRates(
+        byPartitionOf detailed: Set<String>, _ loop: LoopEnvironment, _ permissions: Permissions
+    ) {
         hasRates = true
+        var hidden = DescribeClusterResponse.Rate(topic: TopicRedactor.placeholder)
         let named = loop.broker.metrics.topicTraffic.rates.compactMap { id, rates in
             loop.topology.image.topic(id).map { (name: $0.name, rates: rates) }
         }
         for (name, partitions) in named.sorted(by: { $0.name < $1.name }) {
+            guard permissions.allows(Access(.describe, topic: name)) else {
+                for rate in partitions {
+                    hidden.producedBytesPerSecond += rate.produced
+                    hidden.fetchedBytesPerSecond += rate.fetched
+                }
+                continue
+            }
             let isDetailed = detailed.contains(name)
             for (index, rate) in partitions.enumerated() {
                 if isDetailed || index == 0 {
@@ -68,6 +83,7 @@ extension DescribeClusterResponse.Statistics {
                 rates[rates.count - 1].fetchedBytesPerSecond += rate.fetched
             }
         }
+        if hidden.producedBytesPerSecond > 0 || hidden.fetchedBytesPerSecond > 0 { rates.append(hidden) }
     }
 }
 

@@ -41,11 +41,14 @@ final class DescribeClusterHandler: APIHandler {
             describeBrokers(request, reply.context, in: &response)
         }
         if request.includeStatistics {
-            response.statistics = .init(for: request, of: loop)
+            let permissions: Permissions = loop.permissions(for: reply.context)
+            let redactor: TopicRedactor = permissions.redactor(for: loop.topology.image)
+            response.statistics = .init(for: request, of: loop, permissions)
             response.unresolvedTails = .init(on: loop.broker.disks)
+            response.unresolvedTails.paths = response.unresolvedTails.paths.map(redactor.partitionDirectory)
             response.featureProblems = (isController ? [] : features.all).flatMap { $0.problems(on: loop) }
                 .map {
-                    .init(code: $0.code, message: $0.message, remedy: $0.remedy)
+                    .init(code: $0.code, message: redactor.text($0.message), remedy: redactor.text($0.remedy))
                 }
             response.nodesInMaintenance = loop.topology.image.nodes.nodes(marked: .maintenance).map(\.value)
             let config = loop.broker.config
@@ -54,7 +57,8 @@ final class DescribeClusterHandler: APIHandler {
             ).map { Response.IgnoredConfig(scope: $0.scope.rawValue, name: $0.name) }
             response.faults = loop.broker.faults(at: loop.now).map { fault in
                 .init(
-                    nodeId: fault.node.value, cause: fault.cause.rawValue, detail: fault.detail,
+                    nodeId: fault.node.value, cause: fault.cause.rawValue,
+                    detail: redactor.text(fault.detail),
                     isDemoted: fault.isDemoted, isRecovering: fault.isRecovering)
             }
         }

@@ -112,17 +112,22 @@ package struct StopCheck {
         return found
     }
 
-    /// For topics whose state the caller may not see.
-    package static func obstacles(hidden topics: Set<String>) -> [Finding] {
-        if topics.isEmpty { return [] }
-        return [
-            Finding(
-                code: "unchecked_topics",
-                message: "Some topics could not be checked: \(examples(topics.sorted())).",
-                remedy:
-                    "The check needs describe and describe-configs on all topics. If a topic was just created or deleted, retry."
-            )
-        ]
+    /// For topics that the caller may not describe, which therefore stay unnamed.
+    package static func obstacles(hiddenCount count: Int) -> [Finding] {
+        count == 0 ? [] : [unchecked("\(count) \(count == 1 ? "topic" : "topics") could not be checked.")]
+    }
+
+    /// For topics whose configs the caller may not see.
+    private static func obstacles(hidden topics: Set<String>) -> [Finding] {
+        topics.isEmpty ? [] : [unchecked("Some topics could not be checked: \(examples(topics.sorted())).")]
+    }
+
+    private static func unchecked(_ message: String) -> Finding {
+        Finding(
+            code: "unchecked_topics", message: message,
+            remedy:
+                "The check needs describe and describe-configs on all topics. If a topic was just created or deleted, retry."
+        )
     }
 
     private func obstacles(in quorum: DescribeQuorumResponse.PartitionData, _ ids: Set<Int32>) -> [Finding] {

@@ -40,7 +40,7 @@ package struct StopSurvey {
 
     /// Empty if the groups can stop one after the other, and the nodes of each group together.
     package func obstacles(toStopping groups: [Set<Int32>]) -> [StopCheck.Finding] {
-        var found = StopCheck.obstacles(hidden: hiddenTopics)
+        var found = StopCheck.obstacles(hiddenCount: hiddenTopics.count)
         for ids in groups { found += check.obstacles(toStopping: ids).filter { !found.contains($0) } }
         return found
     }

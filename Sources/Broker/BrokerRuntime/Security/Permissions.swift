@@ -64,6 +64,10 @@ package struct Permissions {
         return { [origin] access, acls in authorizer.allows(access, for: origin, acls: acls) }
     }
 
+    package func redactor(for image: ClusterImage) -> TopicRedactor {
+        TopicRedactor(image, mayDescribe: isUnrestricted ? nil : { allows(Access(.describe, topic: $0)) })
+    }
+
     /// The authorized-operations field of a response: one bit for each operation code (KIP-430).
     package func operations(on resource: Access.Resource) -> Int32 {
         Self.operations(of: resource.type).reduce(0) { bits, operation in

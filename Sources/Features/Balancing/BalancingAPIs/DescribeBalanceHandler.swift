@@ -38,15 +38,20 @@ final class DescribeBalanceHandler: AnyBrokerHandler {
         else { return reply.fail(.invalidRequest) }
         var progress = Response(stateVersion: loop.image.balancer.version)
         if let intent = loop.image.balancer[task] { progress.describe(intent) }
-        guard request.includePlan else { return reply.send(progress) }
+        guard request.includePlan else { return send(progress, reply) }
         if surveyor.isOverloaded { return reply.fail(.coordinatorLoadInProgress) }
         surveyor.survey { [progress] model, policy in
             var response = progress
             response.describe(BalancePlan(model, policy.scope(of: task)))
             return response
-        } completion: {
-            reply.send($0, ifTooLarge: .messageTooLarge)
+        } completion: { [unowned self] in
+            send($0, reply)
         }
+    }
+
+    private func send(_ response: Response, _ reply: Reply<Response>) {
+        let redactor: TopicRedactor = loop.permissions(for: reply.context).redactor(for: loop.image)
+        reply.send(response.redacted(by: redactor), ifTooLarge: .messageTooLarge)
     }
 
     /// A console asks every few seconds, which must not keep a large cluster planning.
@@ -59,7 +64,7 @@ final class DescribeBalanceHandler: AnyBrokerHandler {
 
     private func sendFindings(_ reply: Reply<Response>) {
         if let lastSurvey, loop.now.milliseconds(since: lastSurvey.end) > Self.lifetimeMs { findings = [] }
-        if isFresh || waiting.count >= Self.waitingMax { return reply.send(Response(findings: findings)) }
+        if isFresh || waiting.count >= Self.waitingMax { return send(Response(findings: findings), reply) }
         if waiting.isEmpty {
             deadline = loop.now.adding(milliseconds: Self.patienceMs)
             loop.timers.schedule(deadline) { [unowned self] in if loop.now >= deadline { respond() } }
@@ -78,7 +83,7 @@ final class DescribeBalanceHandler: AnyBrokerHandler {
 
     private func respond() {
         deadline = .distantFuture
-        for reply in exchange(&waiting, with: []) { reply.send(Response(findings: findings)) }
+        for reply in exchange(&waiting, with: []) { send(Response(findings: findings), reply) }
     }
 }
 

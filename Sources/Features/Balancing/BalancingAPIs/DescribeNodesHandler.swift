@@ -23,11 +23,12 @@ final class DescribeNodesHandler: AnyBrokerHandler {
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
         let nodes = Response(surveyor.policy, voters: loop.broker.quorum.voters.compactMap(\.id))
-        guard request.includePlan else { return reply.send(nodes) }
+        let redactor: TopicRedactor = loop.permissions(for: reply.context).redactor(for: loop.image)
+        guard request.includePlan else { return reply.send(nodes.redacted(by: redactor)) }
         let respond: (Response) -> Void = { plan in
             var response = nodes
             response.addPlan(of: plan)
-            reply.send(response)
+            reply.send(response.redacted(by: redactor))
         }
         if let freshPlan { return respond(freshPlan) }
         if surveyor.isOverloaded { return reply.fail(.coordinatorLoadInProgress) }

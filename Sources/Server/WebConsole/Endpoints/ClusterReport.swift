@@ -64,8 +64,9 @@ struct ClusterReport {
         let internalTopics = summary.notableTopics.keys.count(where: TopicName.isInternal)
         return [
             "clusterId": .string(described.clusterId), "status": .string(status),
-            "problems": diagnosis.problemsJSON,
-            "notes": .array(diagnosis.notes.map(\.json)), "controllerId": .of(quorum?.leaderId),
+            "problems": call.redactingFindings(in: diagnosis.problemsJSON),
+            "notes": call.redactingFindings(in: .array(diagnosis.notes.map(\.json))),
+            "controllerId": .of(quorum?.leaderId),
             "metadataVersion": .of(image.metadataVersion.rawValue),
             "topics": .of(image.topics.count - internalTopics),
             "partitions": .of(image.partitions.count), "leaderlessPartitions": .of(diagnosis.leaderless),

@@ -45,6 +45,6 @@ struct StopEndpoint {
         if let id = check.unknownNode(among: ids) {
             throw APIError(404, "NOT_FOUND", "The cluster has no node \(id).")
         }
-        return StopCheck.json(of: check.obstacles(toStopping: ids))
+        return call.redactingFindings(in: StopCheck.json(of: check.obstacles(toStopping: ids)))
     }
 }
