@@ -31,11 +31,33 @@ package struct PartitionTier {
 
     package func update(_ log: RemoteLogState?, _ reupload: Reupload?, on broker: BrokerID) {
         partition.withState {
+            if let log { checkChange(to: log, in: $0) }
             ($0.tier.isReuploading, $0.tier.wasInSyncSinceReset) = (
                 reupload != nil, reupload?.starts[broker] != nil
             )
             $0.tier.log = log
         }
+    }
+
+    private func checkChange(to new: RemoteLogState, in replica: borrowing ReplicaState) {
+        new.checkInvariants()
+        let (old, highWatermark) = (replica.tier.log ?? RemoteLogState(), replica.highWatermark)
+        invariant(
+            old.start <= new.start,
+            "the log start of \(partition.id) moves back from \(old.start) to \(new.start)")
+        // Only a leader's own upload is comparable: a follower may lag, and an earlier leader may have known more.
+        guard replica.isLeader, let manifest = new.manifest, manifest.name != old.manifest?.name,
+            manifest.name.leaderEpoch == replica.leaderEpoch, !Canary.acceptsDeposedUploads.isChosen
+        else { return }
+        invariant(
+            new.end <= highWatermark,
+            "\(partition.id) is uploaded up to \(new.end), past its high watermark \(highWatermark)")
+        // The backup of a compacted log is replaced as a whole.
+        guard !manifest.isBackup, old.manifest?.isBackup == false else { return }
+        invariant(
+            old.end <= new.end && old.evictableEnd <= new.evictableEnd,
+            "an upload of \(partition.id) moves its ends back from \(old.evictableEnd) and \(old.end) to \(new.evictableEnd) and \(new.end)"
+        )
     }
 
     /// A compaction that has begun still finishes.
@@ -120,7 +142,13 @@ package struct PartitionTier {
             // The config and the remote log may have changed since the offset was chosen and checkpointed.
             let limit = log.config.tiering?.downloads == true ? self.log?.start : self.log?.evictableEnd
             let end = Canary.evictsBeforeUpload.isChosen ? offset : min(offset, limit ?? 0)
+            let oldStart: Offset = log.startOffset
             let deleted = end <= highWatermark && !isRestoring ? try log.evict(before: end, now: now) : []
+            invariant(
+                log.startOffset <= max(oldStart, min(limit ?? 0, highWatermark))
+                    || Canary.evictsBeforeUpload.isChosen,
+                "\(partition.id) is evicted up to \(log.startOffset), past its evictable end \(limit ?? 0) or its high watermark \(highWatermark)"
+            )
             if log.startOffset < offset { try log.cancelEviction() }
             return deleted
         }

@@ -1,6 +1,9 @@
 package import Vocabulary
 
 /// What the metadata log holds of a partition's remote data. Its size does not depend on the number of segments.
+///
+/// Its offsets are ordered: `start <= evictableEnd <= end`. `PartitionTier` asserts the rest: the start never moves
+/// back, a leader uploads only below its high watermark, and a replica evicts only below `evictableEnd`.
 package struct RemoteLogState: Hashable, Sendable {
     /// Points to the current manifest, and has what an idle partition needs to know without reading it.
     package struct Manifest: Hashable, Sendable {
@@ -67,6 +70,14 @@ package struct RemoteLogState: Hashable, Sendable {
 
     package init(start: Offset = 0, manifest: Manifest? = nil) {
         (self.start, self.manifest) = (start, manifest.flatMap { $0.end > start ? $0 : nil })
+        checkInvariants()
+    }
+
+    package func checkInvariants() {
+        invariant(
+            start <= evictableEnd && evictableEnd <= end,
+            "remote offsets are out of order: start \(start), evictable end \(evictableEnd), uploaded end \(end)"
+        )
     }
 
     /// The first offset that is neither uploaded nor deleted.
