@@ -140,7 +140,7 @@ let modules: [Module] = [
     Module("Features/Security/SecurityConfiguration", optimize: .off, uses: "Configuration TLS"),
     Module("Features/Telemetry/ClientAPIs", optimize: .off, uses: "BrokerCore BrokerRuntime Configuration Messages Metadata Partitions Records Replicas Requests Telemetry Vocabulary"),
     Module("Features/Telemetry/Telemetry", optimize: .size, uses: "Configuration Coordinators HashTreeCollections HeapModule JSONValues Messages Metadata ProtobufSchemas Records Vocabulary"),
-    Module("Features/Tiering/BackupAdmin", optimize: .off, uses: "Admin Client Configuration CoreProperties Messages Metadata Records SchemaClient SchemaRegistry Vocabulary"),
+    Module("Features/Tiering/BackupAdmin", optimize: .off, uses: "Admin Client Configuration Coordinators CoreProperties Messages Metadata Records SchemaClient SchemaRegistry Vocabulary Wire"),
     Module("Features/Tiering/RemoteLog", optimize: .size, uses: "CommitLog Configuration CoreProperties HashTreeCollections Metadata Ports Records StoreConfiguration Vocabulary"),
     Module("Features/Tiering/RemoteReads", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Metadata Partitions Ports Records RemoteLog Requests Vocabulary"),
     Module("Features/Tiering/RemoteTransfers", optimize: .size, uses: "BrokerRuntime CommitLog Configuration CoreProperties HashTreeCollections LogMaintenance Metadata Partitions Ports Records RemoteLog RemoteReads Replicas Replication Requests Vocabulary"),

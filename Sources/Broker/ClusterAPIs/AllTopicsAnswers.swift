@@ -14,6 +14,7 @@ struct AllTopicsAnswers {
         /// Set if there is an authorizer. A change of the ACLs is also a new topology version.
         var principal: Principal?
         var address: String = ""
+        var includesRestoringTopics: Bool = false
 
         /// - Returns: nil: the request is for some topics only.
         init?(_ request: MetadataRequest, version: Int16, listener: String) {

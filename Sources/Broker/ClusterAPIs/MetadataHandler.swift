@@ -63,6 +63,7 @@ final class MetadataHandler: AnyBrokerHandler {
             if loop.hasAuthorizer {
                 (form.principal, form.address) = (context.origin.principal, context.origin.address)
             }
+            form.includesRestoringTopics = Self.seesRestoringTopics(context)
             let cached = allTopics.response(form, topologyVersion: loop.topology.version) {
                 EncodedResponse(describe(request, context), for: context)
             }
@@ -155,9 +156,12 @@ final class MetadataHandler: AnyBrokerHandler {
             }
             return topic
         }
+        func isShown(_ topic: TopicState) -> Bool {
+            !view.image.awaitsPositions(topic.name) || Self.seesRestoringTopics(context)
+        }
         if request.asksForAllTopics(version: version) {
             response.topics = view.image.topicsByName.filter {
-                permissions.allows(Access(.describe, topic: $0.name))
+                permissions.allows(Access(.describe, topic: $0.name)) && isShown($0)
             }.map(described)
             return response
         }
@@ -166,7 +170,8 @@ final class MetadataHandler: AnyBrokerHandler {
             if let error = permissions.denial(of: Access(.describe, topic: name, id: id)) {
                 return Self.failure(of: id == .zero ? name : nil, id, error)
             }
-            if let topic = id == .zero ? view.image.topic(named: name) : view.image.topic(id) {
+            if let topic = id == .zero ? view.image.topic(named: name) : view.image.topic(id), isShown(topic)
+            {
                 return described(topic)
             }
             if id != .zero { return Self.failure(of: nil, id, .unknownTopicId) }
@@ -180,6 +185,12 @@ final class MetadataHandler: AnyBrokerHandler {
         }
         formerLeaders.add(to: &response, of: request, in: view, for: context)
         return response
+    }
+
+    /// The tools that continue, inspect or end a restore. See `ClusterImage.awaitsPositions`.
+    private static func seesRestoringTopics(_ context: RequestContext) -> Bool {
+        context.origin.acceptsStaleMetadata || context.origin.isHTTP
+            || context.clientID == "needletail-mirror"
     }
 
     private static func describe(_ state: TopicState, in view: ClusterView)

@@ -155,6 +155,10 @@ package enum TopicProperties {
     package static let mirrorDemotion: Setting<String?> = .init(
         "mirror.demotion", nil, in: .nonEmpty, of: .topic, isListed: false,
         "Set while `mirror demote` runs: where it truncates the partitions. Needletail only.")
+    package static let mirrorPendingPositions: Setting<String?> = .init(
+        "mirror.pending.positions", nil, in: .oneOf(["true"]), of: .topic, isListed: false,
+        "Set while `topic restore` runs: consumers wait until it has restored their positions. Needletail only."
+    )
     /// Set on `_schemas`, so that nodes without the registry protect the topic too.
     package static let schemaRegistryManaged: Setting<String?> = .init(
         "schema.registry.managed", nil, in: .oneOf(["true"]), of: .topic, isListed: false,
@@ -186,5 +190,6 @@ package enum TopicProperties {
         ),
         mirrorDemotion, mirrorEndOffsets, mirrorPromoted, mirrorSource, shareRetentionMaxMs,
         internalSegmentBytes, remoteStorageDownload, schemaRegistryManaged, deletionProtection,
+        mirrorPendingPositions,
     ])
 }

@@ -72,6 +72,12 @@ final class PartitionReader {
         if read.error == .notLeaderOrFollower, wait.set.follower != nil, partition.isReleasedForMove {
             read.error = .replicaNotAvailable
         }
+        // A consumer that has missed the deletion must not reset its position while the records return.
+        if read.error == .offsetOutOfRange, wait.set.follower == nil, cursor.offset > read.highWatermark,
+            loop.topology.image.awaitsPositions(partition.id.topic)
+        {
+            read.error = .offsetNotAvailable
+        }
         if !wait.rackID.isEmpty, read.error == .none, let replica = preferredReplica(of: partition, for: wait)
         {
             (read.preferredReplica, read.slice, read.lookUp, read.isRemote) = (replica, nil, nil, false)

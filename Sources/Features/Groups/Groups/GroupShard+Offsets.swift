@@ -16,6 +16,7 @@ extension GroupShard {
             var topic = OffsetCommitResponse.OffsetCommitResponseTopic(
                 name: wanted.name, topicId: wanted.topicId)
             let known = version >= 10 ? image.topic(wanted.topicId) : image.topic(named: wanted.name)
+            let awaitsPositions: Bool = known.map { image.awaitsPositions($0.name) } ?? false
             topic.partitions = wanted.partitions.reversed().map { part in
                 var one = OffsetCommitResponse.OffsetCommitResponsePartition(
                     partitionIndex: part.partitionIndex)
@@ -24,7 +25,7 @@ extension GroupShard {
                     return one
                 }
                 let key = TopicIDPartition(topic: known.id, partition: part.partitionIndex)
-                if let refusal = check(known.name, known.id, part.partitionIndex) {
+                if let refusal = awaitsPositions ? errorDuringRestore(request, producer) : check(known.name, known.id, part.partitionIndex) {
                     one.errorCode = refusal.rawValue
                 } else if part.committedMetadata?.utf16.count ?? 0 > desk.settings.offsetMetadataBytesMax {
                     one.errorCode = ErrorCode.offsetMetadataTooLarge.rawValue
@@ -41,6 +42,12 @@ extension GroupShard {
         }
         answer.topics.reverse()
         return answer
+    }
+
+    /// No member has read the topic yet, so its offsets belong to the deleted one. See `ClusterImage.awaitsPositions`.
+    private func errorDuringRestore(_ request: OffsetCommitRequest, _ producer: CoordinatorRecord.Producer?) -> ErrorCode? {
+        guard producer == nil, request.generationIdOrMemberEpoch < 0, request.memberId.isEmpty else { return .unknownTopicOrPartition }
+        return table[request.groupId]?.storesOffsets == false ? .groupIdNotFound : nil
     }
 
     private func commitCheck(for request: OffsetCommitRequest, version: Int16, isTransactional: Bool) -> CommitCheck {
@@ -148,6 +155,14 @@ extension GroupShard {
             answer.errorCode = refusal.rawValue
             return answer
         }
+        let namesRestoringTopic: Bool = (request.topics ?? []).contains {
+            image.awaitsPositions(version >= 10 ? image.topic($0.topicId)?.name ?? "" : $0.name)
+        }
+        // Only clients that ask for stable offsets retry UNSTABLE_OFFSET_COMMIT (KIP-447).
+        if namesRestoringTopic, !requireStable {
+            answer.errorCode = ErrorCode.coordinatorLoadInProgress.rawValue
+            return answer
+        }
         let pendingPartitions = requireStable ? offsets.pending.partitions(of: request.groupId) : [:]
         let wanted = request.topics ?? allTopics(of: request.groupId)
         answer.topics = wanted.map { wanted in
@@ -158,6 +173,7 @@ extension GroupShard {
             let known = name.flatMap { offsets[request.groupId][$0] }
             let current = name.flatMap { image.topic(named: $0)?.id }
             let open = name.flatMap { pendingPartitions[$0] } ?? []
+            let awaitsPositions: Bool = namesRestoringTopic && name.map(image.awaitsPositions) == true
             topic.partitions = wanted.partitionIndexes.map { partition in
                 var one = OffsetFetchResponse.OffsetFetchResponsePartitions(
                     partitionIndex: partition, committedOffset: -1)
@@ -165,7 +181,7 @@ extension GroupShard {
                     one.errorCode = ErrorCode.unknownTopicId.rawValue
                     return one
                 }
-                if open.contains(partition) {
+                if awaitsPositions || open.contains(partition) {
                     one.errorCode = ErrorCode.unstableOffsetCommit.rawValue
                     return one
                 }

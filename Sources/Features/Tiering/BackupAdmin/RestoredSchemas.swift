@@ -16,26 +16,10 @@ final class RestoredSchemas {
     init(of topic: String, in point: RestorePoints.Point, _ points: RestorePoints, isForced: Bool) throws {
         (self.topic, transfer) = (topic, SchemaTransfer(to: points.connection, keepsLatest: true))
         (checksUnknownIDs, gate) = (!points.isOwn, SchemaGate(transfer))
-        let found: RestorePoints.Topic?
-        do {
-            found = try points.find(named: point.name, of: point.history, topic: TopicName.schemas).topics
-                .first
-        } catch ClientError.broker(.resourceNotFound, _) { found = nil }
-        guard let log = found, let stored = log.partitions.first else { return }
-        var offset = stored.startOffset
-        while offset < stored.endOffset {
-            let page = try points.read(point) {
-                ($0.topicId, $0.partition, $0.offset, $0.force) = (log.topicId, 0, offset, isForced)
-            }
-            if let damage = page.damage.first {
-                throw Self.error("\(TopicName.schemas) cannot be read: \(damage)")
-            }
-            let chunk = FetchedChunk(
-                place: TopicPartition(topic: log.name, partition: 0), response: page.records,
-                from: Offset(offset))
-            try transfer.load(chunk)
-            let next = page.records.isEmpty ? page.nextOffset : chunk.next.value
-            offset = next > offset ? next : stored.endOffset
+        try PointLog(TopicName.schemas, in: point, points)?.forEachChunk(
+            isForced: isForced, didSkip: { throw Self.error("\(TopicName.schemas) cannot be read: \($0)") }
+        ) {
+            if $0.place.partition == 0 { try transfer.load($0) }
         }
     }
 

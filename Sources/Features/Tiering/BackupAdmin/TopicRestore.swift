@@ -10,8 +10,11 @@ package import Vocabulary
 /// `topic restore`: copies a topic's committed records from a restore point into a new topic, at their offsets.
 ///
 /// The new topic is a mirror until it is complete. So no producer can write to it, and the ends of its logs are the
-/// checkpoint from which an interrupted restore continues. A lease keeps the point's objects meanwhile.
+/// checkpoint from which an interrupted restore continues. A lease keeps the point's objects meanwhile. The positions of
+/// groups and queues are written after the records, and before consumers see the topic.
 package struct TopicRestore {
+    private static let pendingPositions: String = TopicProperties.mirrorPendingPositions.name
+
     package let point: RestorePoints.Point
     /// An earlier run has created the topic.
     package let isResumed: Bool
@@ -22,6 +25,9 @@ package struct TopicRestore {
     private let points: RestorePoints
     private let target: String
     private var schemas: RestoredSchemas?
+    private var positions: RestoredPositions?
+    /// The new topic has `mirror.pending.positions`, or will be created with it.
+    private var holdsConsumers: Bool
 
     private var connection: any MetadataConnection { points.connection }
     package var source: RestorePoints.Topic { point.topics[0] }
@@ -33,7 +39,7 @@ package struct TopicRestore {
     package init(of name: String, as target: String, at time: Int64?, from points: RestorePoints) throws {
         (self.points, self.target) = (points, target)
         let existing = try Self.configs(of: target, points.connection)
-        isResumed = existing != nil
+        (isResumed, holdsConsumers) = (existing != nil, existing?[Self.pendingPositions] == "true")
         if let existing {
             let words = (existing[MirrorConfig.source] ?? "").split(separator: "/").map(String.init)
             guard words.count == 4, words[0] == MirrorConfig.restorePrefix, let history = UUID128(words[1])
@@ -71,6 +77,27 @@ package struct TopicRestore {
         return try schemas?.warnings(restoringAs: target) ?? []
     }
 
+    /// Makes `run` restore the positions of groups and queues too. Changes nothing.
+    /// - Returns: warnings.
+    package mutating func includePositions() throws -> [String] {
+        let found = try RestoredPositions(of: source, in: point, points, isForced: isForced)
+        if found.groups.isEmpty, found.queues.isEmpty { return found.warnings }
+        positions = found
+        if !isResumed { holdsConsumers = try connection.metadataVersion() >= .pendingPositions }
+        if holdsConsumers { return found.warnings }
+        let cause: String =
+            isResumed
+            ? "this restore began without positions"
+            : "metadata.version is below \(MetadataVersion.pendingPositions.rawValue)"
+        return found.warnings + [
+            "\(cause), so only groups and queues without members get their positions back"
+        ]
+    }
+
+    /// Those that have positions in the point, after `includePositions`.
+    package var groups: [String] { positions?.groups ?? [] }
+    package var queues: [String] { positions?.queues ?? [] }
+
     /// Nil if the topic does not exist.
     private static func configs(of topic: String, _ connection: any MetadataConnection) throws -> [String:
         String]?
@@ -87,7 +114,11 @@ package struct TopicRestore {
     /// - Parameters:
     ///   - progress: receives the bytes that this run has copied.
     ///   - didSkip: receives what `isForced` has left out.
-    package func run(progress: (Int64) -> Void, didSkip: (String) -> Void) throws {
+    /// - Returns: the groups and queues that have refused their positions, with the reasons.
+    @discardableResult
+    package func run(progress: (Int64) -> Void, didSkip: (String) -> Void) throws -> [(
+        id: String, reason: String
+    )] {
         _ = try read { _ in }
         if !isResumed {
             try create()
@@ -101,11 +132,14 @@ package struct TopicRestore {
                 progress(byteCount)
             }
         }
+        let refusals = try positions?.write(to: target, isExclusive: holdsConsumers) ?? []
         try connection.alter(
             AdminRequests.alterTopicConfigs(
-                target, set: [(MirrorConfig.promoted, origin)], delete: [MirrorConfig.source]))
+                target, set: [(MirrorConfig.promoted, origin)],
+                delete: [MirrorConfig.source, Self.pendingPositions]))
         // It expires anyway.
         _ = try? read { $0.releasesLease = true }
+        return refusals
     }
 
     private func read(_ fill: (inout ReadRestorePointRequest) -> Void) throws -> ReadRestorePointResponse {
@@ -152,16 +186,19 @@ package struct TopicRestore {
     /// Lowers the replication factor only if the cluster has too few brokers, counting the stopped ones.
     private func requestCreation(validateOnly: Bool) throws -> CreateTopicsResponse.CreatableTopicResult? {
         let dropped =
-            MirrorConfig.names + [TopicProperties.remoteStorageDownload.name] + configs.map(\.name)
+            MirrorConfig.names + [TopicProperties.remoteStorageDownload.name, Self.pendingPositions]
+            + configs.map(\.name)
             + (target == source.name ? [] : [TopicProperties.schemaRegistryManaged.name])
         let kept = source.configs.filter { !dropped.contains($0.name) }.map {
             (name: $0.name, value: $0.value)
         }
+        let markers: [(name: String, value: String)] =
+            [(MirrorConfig.source, origin)] + (holdsConsumers ? [(Self.pendingPositions, "true")] : [])
         var result: CreateTopicsResponse.CreatableTopicResult?
         for factor in stride(from: source.replicationFactor, through: 1, by: -1) {
             let request = AdminRequests.createTopics(
                 [target], partitions: Int32(source.partitions.count), replicationFactor: factor,
-                configs: kept + configs + [(MirrorConfig.source, origin)], validateOnly: validateOnly)
+                configs: kept + configs + markers, validateOnly: validateOnly)
             result = try connection.call(request).topics.first
             if result?.errorCode != ErrorCode.invalidReplicationFactor.rawValue { break }
         }
@@ -238,12 +275,9 @@ package struct TopicRestore {
             gap.skip(to: page.nextOffset > offset ? page.nextOffset : stored.endOffset)
             return (gap, page.damage)
         }
-        let aborted = page.abortedTransactions.map {
-            FetchedPartition.Aborted(producerID: $0.producerId, firstOffset: Offset($0.firstOffset))
-        }
         let chunk = FetchedChunk(
             place: place, bytes: page.records, from: Offset(offset), before: nil,
-            highWatermark: Offset(stored.endOffset), aborted: aborted)
+            highWatermark: Offset(stored.endOffset), aborted: page.aborted)
         try schemas?.copy(for: chunk)
         return (try chunk.mirrored().run, [])
     }

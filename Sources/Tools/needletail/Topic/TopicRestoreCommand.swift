@@ -13,7 +13,9 @@ struct TopicRestoreCommand: ParsableCommand {
         discussion: """
             Creates the topic with its old partitions and configs, and copies its committed records to their old \
             offsets. It is read-only until that is done. After an interruption, run the command again. Without \
-            --at, it uses the last point that has records of the topic. Group positions are not restored.
+            --at, it uses the last point that has records of the topic.
+
+            Groups and queues get their positions back, even while they run. Their consumers see the topic only then.
 
             The topic's retention applies again afterwards. Raise it with --config to keep old records.
 
@@ -39,6 +41,12 @@ struct TopicRestoreCommand: ParsableCommand {
     ) var force: Bool =
         false
     @Flag(help: "Neither restore nor compare the schemas of its records.") var noSchemas: Bool = false
+    @Flag(
+        inversion: .prefixedNo,
+        help:
+            "Whether groups and queues get their positions back. (default: yes, unless --as names another topic)"
+    )
+    var positions: Bool?
     @Flag(help: "Show what would return, and change nothing.") var dryRun: Bool = false
     @Flag(help: "Print JSON.") var json: Bool = false
 
@@ -57,20 +65,22 @@ struct TopicRestoreCommand: ParsableCommand {
         (restore.isForced, restore.configs) = (force, config.map { ($0.name, $0.value) })
         let (point, partitions) = (restore.point, restore.source.partitions)
         let total = partitions.reduce(0) { $0 + $1.remoteBytes }
-        let warnings =
+        var warnings =
             try point.warnings
             + explainingBackupErrors(needs: needs) {
                 try restore.warnings(at: wallClock()) + (noSchemas ? [] : restore.includeSchemas())
+                    + (positions ?? (target == name) ? restore.includePositions() : [])
             }
         for warning in warnings { complain("warning: \(warning)") }
         var skipped: [String] = []
+        var refusals: [(id: String, reason: String)] = []
         if !dryRun {
             try session.allow(.change)
             // It trims only the topic that it has created.
             session.waiveConfirmation()
             if restore.isResumed { complain("continuing the restore of \(target)") }
             var lines = ProgressLines()
-            try explainingBackupErrors(needs: needs) {
+            refusals = try explainingBackupErrors(needs: needs) {
                 try restore.run {
                     lines.report("copied \(sizeText($0)) of \(sizeText(total))")
                 } didSkip: {
@@ -79,6 +89,14 @@ struct TopicRestoreCommand: ParsableCommand {
                 }
             }
         }
+        for (id, reason) in refusals {
+            let warning: String = "the position of group \(id) was not restored: \(reason)"
+            warnings.append(warning)
+            complain("warning: \(warning)")
+        }
+        let refused: Set<ExactText> = Set(refusals.map(\.id.exact))
+        let groups: [String] = restore.groups.filter { !refused.contains($0.exact) }
+        let queues: [String] = restore.queues.filter { !refused.contains($0.exact) }
         guard json else {
             print(
                 "\(dryRun ? "would restore" : "restored") \(name)\(target == name ? "" : " as \(target)"), as of \(exactTimeText(point.timestamp))"
@@ -86,7 +104,11 @@ struct TopicRestoreCommand: ParsableCommand {
             let rows = partitions.enumerated().map {
                 ["\($0)", "\($1.startOffset)", "\($1.endOffset)", sizeText($1.remoteBytes)]
             }
-            return printTable([["partition", "start", "end", "size"]] + rows)
+            printTable([["partition", "start", "end", "size"]] + rows)
+            let owners: [[String]] = groups.map { [$0, "group"] } + queues.map { [$0, "queue"] }
+            if owners.isEmpty { return }
+            print("")
+            return printTable([["positions of", "type"]] + owners)
         }
         let rows = partitions.enumerated().map {
             JSON.object([
@@ -99,7 +121,7 @@ struct TopicRestoreCommand: ParsableCommand {
                 ("topic", .string(target)), ("from", .string(name)), ("timestamp", .int(point.timestamp)),
                 ("dryRun", .bool(dryRun)),
                 ("partitions", .array(rows)), ("warnings", .strings(warnings)),
-                ("skipped", .strings(skipped)),
+                ("skipped", .strings(skipped)), ("groups", .strings(groups)), ("queues", .strings(queues)),
             ]))
     }
 }

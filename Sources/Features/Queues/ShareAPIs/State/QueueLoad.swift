@@ -29,6 +29,9 @@ final class QueueLoad {
     private var loop: LoopEnvironment { services.loop }
 
     func read(from cursor: Int32 = -1) {
+        if loop.topology.image.awaitsPositions(scope.partition.id.topic) {
+            return completion(.failure(.coordinatorLoadInProgress))
+        }
         let item = ReadShareStateRequest.Queue(
             groupId: scope.group, topicId: scope.key.topic, partition: scope.key.partition,
             leaderEpoch: scope.epoch.value, stateEpoch: loaded?.stateEpoch ?? 0, cursor: cursor)
