@@ -1,6 +1,7 @@
 import BrokerRuntime
 import Configuration
 import CoreProperties
+import HashTreeCollections
 import Messages
 import Metadata
 import Replicas
@@ -94,6 +95,8 @@ final class CreateTopicsHandler: APIHandler {
             for (name, value) in InternalTopic(named: topic.name)?.pinnedConfigs ?? [] {
                 overrides[name] = value
             }
+            // The controller may have applied the default for tiering.
+            for (name, value) in loop.image.config(.topic(topic.name)) { overrides[name] = value }
             for config in asked[topic.name.exact]?.configs ?? [] { overrides[config.name] = config.value }
             result.configs = configs(overrides)
             return result

@@ -174,6 +174,11 @@ extension Controller {
         where name != "cleanup.policy" && values[name] == nil && draft.image.config(resource)[name] != nil {
             values[name] = value
         }
+        if resource.kind == .topic, let config = TieringDefault(effective(draft.image))?.config(for: resource.name, with: values),
+            draft.image.config(resource)[config.name] != nil
+        {
+            values[config.name] = config.value
+        }
         let proposal = ProposedConfigs(values, of: resource, effective(draft.image))
         let (old, changed) = (proposal.old, proposal.changed)
         for name in changed { try ConfigDefinition.checkSize(of: values[name]) }
@@ -185,6 +190,10 @@ extension Controller {
         // For a mirror that an earlier release created.
         if resource.kind == .topic, changed.contains(MirrorConfig.source), let jump = MirrorConfig.producerIDJump(in: draft.image) {
             draft.add(jump)
+        }
+        // First, so that a command that was written in part can be repeated.
+        if changed.contains(NodeProperties.tiersByDefault.name), let tiering = TieringDefault(proposal.configsAfterChange) {
+            for record in tiering.recordsForExistingTopics { draft.add(record) }
         }
         for record in proposal.records + elections { draft.add(record) }
         if changed.contains(where: { $0 == "min.insync.replicas" || $0 == "unclean.leader.election.enable" })

@@ -91,6 +91,11 @@ extension Controller {
             let own: ConfigValues = values.reduce(into: [:]) { $0[$1.name] = $1.value }
             _ = try catalogues.check(ProposedConfigs(own, of: .topic(topic.name), effective(draft.image)))
         }
+        if let tiering = TieringDefault(effective(draft.image)),
+            let config = tiering.validConfig(for: topic.name, with: values.reduce(into: [:]) { $0[$1.name] = $1.value })
+        {
+            values.append(config)
+        }
         try image.checkNotRestoring()
         if let rules = InternalTopic(named: topic.name) {
             for (name, value) in values { try rules.checkChange(of: name, to: value) }

@@ -52,6 +52,10 @@ package enum NodeProperties {
     package static let remoteStorageURL: Setting<String?> = .init(
         "remote.storage.url", nil,
         "The object store: s3://bucket/prefix, or file:///path if all brokers share it. Needletail only.")
+    package static let tiersByDefault: Setting<Bool> = .init(
+        "log.remote.storage.enable", false, reach: .clusterWide,
+        "Set remote.storage.enable=true on topics that have no value for it: on new topics, and on existing ones when this is set for the cluster. Needletail only."
+    )
 
     package static let all: [ConfigDefinition] = .init(settings: applied, withoutEffect: ignored)
 
@@ -60,7 +64,7 @@ package enum NodeProperties {
         autoCreateTopicsEnable,
         deleteTopicEnable, controllerQuotaWindowNum, controllerQuotaWindowSizeSeconds, quotaWindowNum,
         quotaWindowSizeSeconds, delegationTokenMaxLifetimeMs, delegationTokenExpiryTimeMs,
-        delegationTokenExpiryCheckIntervalMs, remoteStorageEnable, remoteStorageURL,
+        delegationTokenExpiryCheckIntervalMs, remoteStorageEnable, remoteStorageURL, tiersByDefault,
         Setting<Int?>(
             "broker.id", nil, in: .atLeast(-1),
             "Older name of node.id, used only if node.id is not set. It must then be 0 or higher."),

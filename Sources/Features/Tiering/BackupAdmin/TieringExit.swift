@@ -25,10 +25,12 @@ package struct TieringExit {
         (self.topic, self.connection) = (topic, connection)
     }
 
-    package var isTiered: Bool {
-        get throws {
-            let configs = try connection.configs(AdminRequests.topicResource, topic)
-            return TopicPolicy.isTiered(topic) { name in configs.first { $0.name == name }?.value }
+    package var isTiered: Bool { get throws { try holds(TopicPolicy.isTiered) } }
+
+    private func holds(_ rule: (String, MetadataVersion, (String) -> String?) -> Bool) throws -> Bool {
+        let configs = try connection.configs(AdminRequests.topicResource, topic)
+        return rule(topic, try connection.metadataVersion()) { name in
+            configs.first { $0.name == name }?.value
         }
     }
 
@@ -55,11 +57,7 @@ package struct TieringExit {
                 ],
                 delete: [TopicProperties.remoteStorageDownload.name]))
         // It would disarm the guard of a topic that is tiered again. Those that are tiered by default need it.
-        let names = try connection.configs(AdminRequests.topicResource, topic).filter { $0.value != nil }.map(
-            \.name)
-        if TopicName.isInternal(topic) || names.contains(TopicProperties.schemaRegistryManaged.name) {
-            return
-        }
+        if try holds(TopicPolicy.isAlwaysBackedUp) { return }
         try connection.alter(
             AdminRequests.alterTopicConfigs(
                 topic, set: [], delete: [TopicProperties.remoteLogDeleteOnDisable.name]))

@@ -10,6 +10,7 @@ package enum TieringConfig: ConfigRules {
     private static let url: String = NodeProperties.remoteStorageURL.name
     private static let enable: String = TopicProperties.remoteStorageEnable.name
     private static let deleteOnDisable: String = TopicProperties.remoteLogDeleteOnDisable.name
+    private static let tiersByDefault: String = NodeProperties.tiersByDefault.name
     private static let download: String = TopicProperties.remoteStorageDownload.name
 
     package static func check(_ proposal: ProposedConfigs) throws(MetadataError) -> [MetadataRecord] {
@@ -17,6 +18,7 @@ package enum TieringConfig: ConfigRules {
         if proposal.changed.contains("log.cleanup.policy") {
             try checkDefaultPolicy(from: configs, to: proposal.configsAfterChange)
         }
+        if proposal.assignments.contains(where: { $0.name == tiersByDefault }) { try checkDefault(proposal) }
         guard proposal.resource.kind == .topic,
             configs.image.topicIDs[name] != nil || proposal.new[enable] != nil
         else { return [] }
@@ -27,19 +29,30 @@ package enum TieringConfig: ConfigRules {
         value.map { ConfigDefinition.trimmed($0).lowercased() } == "true"
     }
 
+    private static func requireRemoteStorage(_ configs: EffectiveConfigs) throws(MetadataError) {
+        try configs.image.require(.tieredStorage)
+        guard configs.hasRemoteStorage else {
+            throw MetadataError(
+                .invalidConfig,
+                "Tiered storage is disabled. Set \(systemEnable)=true and \(url) on every broker and controller."
+            )
+        }
+    }
+
+    private static func checkDefault(_ proposal: ProposedConfigs) throws(MetadataError) {
+        try proposal.configs.image.require(.tieringDefault)
+        guard proposal.resource == .brokerDefault else {
+            throw MetadataError(
+                .invalidConfig, "\(tiersByDefault) cannot differ between brokers. Set it for the cluster.")
+        }
+        if isOn(proposal.new[tiersByDefault]) { try requireRemoteStorage(proposal.configs) }
+    }
+
     /// - Returns: the records that delete the remote data of a topic whose tiering is turned off.
     private static func checkChange(
         of topic: String, from old: ConfigValues, to new: ConfigValues, _ configs: EffectiveConfigs
     ) throws(MetadataError) -> [MetadataRecord] {
-        if isOn(new[enable]), !isOn(old[enable]) {
-            try configs.image.require(.tieredStorage)
-            guard configs.hasRemoteStorage else {
-                throw MetadataError(
-                    .invalidConfig,
-                    "Tiered storage is disabled. Set \(systemEnable)=true and \(url) on every broker and controller."
-                )
-            }
-        }
+        if isOn(new[enable]), !isOn(old[enable]) { try requireRemoteStorage(configs) }
         let keys =
             configs.image.topic(named: topic).map { topic in
                 (0..<topic.partitionCount).map { TopicIDPartition(topic: topic.id, partition: $0) }
@@ -48,7 +61,8 @@ package enum TieringConfig: ConfigRules {
         let reuploading = keys.filter { configs.image.remote.reupload(of: $0) != nil }
         // Earlier releases accepted any combination, without effect.
         guard configs.hasRemoteStorage || !uploaded.isEmpty || !reuploading.isEmpty else { return [] }
-        if TopicPolicy.isTiered(topic, config: { new[$0] }) {
+        let version: MetadataVersion = configs.image.metadataVersion
+        if TopicPolicy.isTiered(topic, at: version, config: { new[$0] }) {
             let settings = configs.topicDefaults().overridden(by: new)
             if isOn(old[enable]), settings.cleanupCompact != configs.topicSettings(topic).cleanupCompact,
                 uploaded.first.flatMap({ configs.image.remote[$0]?.manifest?.isBackup })
@@ -69,7 +83,7 @@ package enum TieringConfig: ConfigRules {
             }
             return []
         }
-        guard TopicPolicy.isTiered(topic, config: { old[$0] }) else { return [] }
+        guard TopicPolicy.isTiered(topic, at: version, config: { old[$0] }) else { return [] }
         guard isOn(new[deleteOnDisable]) else {
             throw MetadataError(
                 .invalidConfig,
