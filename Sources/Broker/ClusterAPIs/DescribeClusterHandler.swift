@@ -46,6 +46,7 @@ final class DescribeClusterHandler: APIHandler {
             response.statistics = .init(for: request, of: loop, permissions)
             response.unresolvedTails = .init(on: loop.broker.disks)
             response.unresolvedTails.paths = response.unresolvedTails.paths.map(redactor.partitionDirectory)
+            if !isController { response.backupCoverage = .init(loop.configs, redactor) }
             response.featureProblems = (isController ? [] : features.all).flatMap { $0.problems(on: loop) }
                 .map {
                     .init(code: $0.code, message: redactor.text($0.message), remedy: redactor.text($0.remedy))

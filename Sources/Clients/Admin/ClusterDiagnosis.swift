@@ -25,6 +25,8 @@ package struct ClusterDiagnosis {
         package var unresolvedTails: [Int32: DescribeClusterResponse.UnresolvedTails] = [:]
         package var featureProblems: [Int32: [DescribeClusterResponse.FeatureProblem]] = [:]
         package var ignoredConfigs: [Int32: [DescribeClusterResponse.IgnoredConfig]] = [:]
+        /// Nil without tiered storage.
+        package var backupCoverage: DescribeClusterResponse.BackupCoverage?
         package var balance: [DescribeBalanceResponse.BalanceFinding] = []
         /// Nil when no quorum leader responded.
         package var quorum: DescribeQuorumResponse.PartitionData?
@@ -115,6 +117,7 @@ package struct ClusterDiagnosis {
             let finding = Finding(code: item.code, message: item.message, remedy: item.remedy)
             if item.isProblem { problems.append(finding) } else { notes.append(finding) }
         }
+        notes += BackupFinding.findings(of: facts.backupCoverage)
         notes += IgnoredConfigFinding.findings(of: facts.ignoredConfigs)
         if facts.isQuorumOnly {
             notes.append(

@@ -47,6 +47,10 @@ package struct StatusSurvey {
         facts.featureProblems = health.mapValues(\.featureProblems)
         facts.ignoredConfigs = health.mapValues(\.ignoredConfigs)
         facts.unresolvedTails = health.mapValues(\.unresolvedTails)
+        let current = health.sorted { $0.key < $1.key }.map(\.value).filter {
+            !$0.faults.contains { $0.cause == "stale_metadata" }
+        }
+        facts.backupCoverage = current.map(\.backupCoverage).first(where: \.hasBackups)
         if !facts.isQuorumOnly { try readBrokers(versions, for: purpose) }
         facts.quorum = try session.describeQuorum(withinMs: Self.quorumMs)?.partition
     }

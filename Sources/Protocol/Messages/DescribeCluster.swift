@@ -159,10 +159,11 @@ package struct DescribeClusterResponse: ResponseMessage {
     package var featureProblems: [FeatureProblem] = []
     package var ignoredConfigs: [IgnoredConfig] = []
     package var nodesInMaintenance: [Int32] = []
+    package var backupCoverage: BackupCoverage = BackupCoverage()
 
     package init() {}
 
-    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, endpointType: Int8 = 1, clusterId: String = "", controllerId: Int32 = -1, brokers: [DescribeClusterBroker] = [], clusterAuthorizedOperations: Int32 = -2147483648, statistics: Statistics = Statistics(), faults: [Fault] = [], unresolvedTails: UnresolvedTails = UnresolvedTails(), featureProblems: [FeatureProblem] = [], ignoredConfigs: [IgnoredConfig] = [], nodesInMaintenance: [Int32] = []) {
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, endpointType: Int8 = 1, clusterId: String = "", controllerId: Int32 = -1, brokers: [DescribeClusterBroker] = [], clusterAuthorizedOperations: Int32 = -2147483648, statistics: Statistics = Statistics(), faults: [Fault] = [], unresolvedTails: UnresolvedTails = UnresolvedTails(), featureProblems: [FeatureProblem] = [], ignoredConfigs: [IgnoredConfig] = [], nodesInMaintenance: [Int32] = [], backupCoverage: BackupCoverage = BackupCoverage()) {
         self.throttleTimeMs = throttleTimeMs
         self.errorCode = errorCode
         self.errorMessage = errorMessage
@@ -177,6 +178,7 @@ package struct DescribeClusterResponse: ResponseMessage {
         self.featureProblems = featureProblems
         self.ignoredConfigs = ignoredConfigs
         self.nodesInMaintenance = nodesInMaintenance
+        self.backupCoverage = backupCoverage
     }
 
     @_optimize(none)
@@ -206,6 +208,8 @@ package struct DescribeClusterResponse: ResponseMessage {
                 self.ignoredConfigs = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeClusterResponse.ignoredConfigs")
             case 9005:
                 self.nodesInMaintenance = try readIntegers(frame, &at, flexible: true, "DescribeClusterResponse.nodesInMaintenance")
+            case 9020:
+                self.backupCoverage = try BackupCoverage(frame, &at, version: version)
             default:
                 at = tag.end
             }
@@ -241,6 +245,9 @@ package struct DescribeClusterResponse: ResponseMessage {
         if !self.nodesInMaintenance.isEmpty {
             size += taggedFieldSize(9005, byteCount: integersSize(self.nodesInMaintenance, flexible: true))
         }
+        if self.backupCoverage != BackupCoverage() {
+            size += taggedFieldSize(9020, byteCount: self.backupCoverage.size(version: version))
+        }
         return size
     }
 
@@ -263,6 +270,7 @@ package struct DescribeClusterResponse: ResponseMessage {
         if !self.featureProblems.isEmpty { tags += 1 }
         if !self.ignoredConfigs.isEmpty { tags += 1 }
         if !self.nodesInMaintenance.isEmpty { tags += 1 }
+        if self.backupCoverage != BackupCoverage() { tags += 1 }
         writeUVarint(tags, out, &at)
         if self.statistics != Statistics() {
             writeTag(9000, byteCount: self.statistics.size(version: version), out, &at)
@@ -287,6 +295,10 @@ package struct DescribeClusterResponse: ResponseMessage {
         if !self.nodesInMaintenance.isEmpty {
             writeTag(9005, byteCount: integersSize(self.nodesInMaintenance, flexible: true), out, &at)
             writeIntegers(self.nodesInMaintenance, out, &at, flexible: true)
+        }
+        if self.backupCoverage != BackupCoverage() {
+            writeTag(9020, byteCount: self.backupCoverage.size(version: version), out, &at)
+            self.backupCoverage.write(out, &at, version: version)
         }
     }
 
@@ -334,6 +346,43 @@ package struct DescribeClusterResponse: ResponseMessage {
             writeInt64(self.scheduled, out, &at)
             writeInt64(self.inFlight, out, &at)
             writeInt64(self.oldestMs, out, &at)
+            writeUVarint(0, out, &at)
+        }
+    }
+
+    package struct BackupCoverage: Message, Equatable {
+        package var hasBackups: Bool = false
+        package var uncoveredCount: Int32 = 0
+        package var uncoveredTopics: [String] = []
+
+        package init() {}
+
+        package init(hasBackups: Bool = false, uncoveredCount: Int32 = 0, uncoveredTopics: [String] = []) {
+            self.hasBackups = hasBackups
+            self.uncoveredCount = uncoveredCount
+            self.uncoveredTopics = uncoveredTopics
+        }
+
+        @_optimize(none)
+        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
+            self.hasBackups = try readBool(frame, &at, "DescribeClusterResponse.backupCoverage.hasBackups")
+            self.uncoveredCount = try readInt32(frame, &at, "DescribeClusterResponse.backupCoverage.uncoveredCount")
+            self.uncoveredTopics = try readStrings(frame, &at, flexible: true, "DescribeClusterResponse.backupCoverage.uncoveredTopics")
+            try skipTags(frame, &at, "DescribeClusterResponse.backupCoverage")
+        }
+
+        @_optimize(none)
+        package func size(version: Int16) -> Int {
+            var size: Int = 6
+            size += stringsSize(self.uncoveredTopics, flexible: true)
+            return size
+        }
+
+        @_optimize(none)
+        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
+            writeBool(self.hasBackups, out, &at)
+            writeInt32(self.uncoveredCount, out, &at)
+            writeStrings(self.uncoveredTopics, out, &at, flexible: true)
             writeUVarint(0, out, &at)
         }
     }

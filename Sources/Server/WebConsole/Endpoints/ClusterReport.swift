@@ -102,6 +102,7 @@ struct ClusterReport {
             facts.supportedMetadataVersion = max(facts.supportedMetadataVersion, supported)
         }
         facts.inMaintenance = Set(image.nodes(in: .maintenance).map(\.value))
+        facts.backupCoverage = described.backupCoverage.hasBackups ? described.backupCoverage : nil
         facts.balance = balance?.findings ?? []
         facts.metadataVersion = image.metadataVersion.rawValue
         for topic in facts.topics.keys { facts.minInSync[topic] = call.minInSyncReplicas(of: topic) }

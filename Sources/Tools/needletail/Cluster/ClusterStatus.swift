@@ -51,6 +51,7 @@ struct ClusterStatus: ParsableCommand {
                     ("leaderlessPartitions", .int(Int64(leaderless))), ("underReplicatedPartitions", .int(Int64(underReplicated))),
                     ("underMinIsrPartitions", .int(Int64(diagnosis.underMinISR))), ("metadataVersion", .int(Int64(facts.metadataVersion))),
                     ("offlineSoleReplicas", .int(Int64(offline))),
+                    ("topicsWithoutBackup", facts.backupCoverage.map { .strings($0.uncoveredTopics) } ?? .null),
                     ("faultyNodes", .ints(diagnosis.faultyNodes)), ("problems", diagnosis.problemsJSON), ("notes", .array(diagnosis.notes.map(\.json))),
             ]
             print(JSON.object(fields.map { ($0, unchecked.contains($0) ? .null : $1) }))
