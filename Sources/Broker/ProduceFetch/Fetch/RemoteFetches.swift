@@ -66,7 +66,7 @@ struct RemoteFetches {
                 loop.remote.report(cause)
             case .local: found.isDue = true
             }
-            part.read.error = error.code
+            part.read.error = loop.remote.clientError(for: error)
         }
         found.parts.append(part)
         return !part.records.isEmpty

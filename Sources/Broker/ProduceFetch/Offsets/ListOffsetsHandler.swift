@@ -161,14 +161,14 @@ final class ListOffsetsHandler: APIHandler {
         RemoteLookUps(count: items.count, on: loop) { index, objects throws(RemoteError) in
             try items[index].lookUp.run(objects)
         }
-        .run(timeoutMs: timeoutMs) { outcomes in
+        .run(timeoutMs: timeoutMs) { [loop] outcomes in
             var response = response
             for (item, outcome) in zip(items, outcomes) {
                 var result = response.topics[item.topic].partitions[item.partition]
                 switch outcome {
                 case .success(let found): result.complete(with: found, version: reply.version)
                 case _ where result.offset >= 0: break
-                case .failure(let error): result.errorCode = error.code.rawValue
+                case .failure(let error): result.errorCode = loop.remote.clientError(for: error).rawValue
                 case nil: result.errorCode = ErrorCode.requestTimedOut.rawValue
                 }
                 response.topics[item.topic].partitions[item.partition] = result

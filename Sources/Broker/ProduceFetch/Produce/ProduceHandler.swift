@@ -7,6 +7,7 @@ import Journal
 import Metadata
 import Partitions
 import Records
+import RemoteReads
 package import Replication
 package import Requests
 import Vocabulary
@@ -329,6 +330,9 @@ package final class ProduceHandler: InPlaceHandler {
         // A client at the wrong broker must learn that first, whatever the state of this disk.
         let inSyncMin: Int = pending.acks == -1 ? topic.config.minInSyncReplicas : 0
         if partition.refusalToWrite(inSyncMin: inSyncMin) != nil {
+            if partition.tier.isRestoring, loop.remote.hasLostDownloads {
+                return reject(ExpiredLease.code, ExpiredLease.message)
+            }
             // Other producers retry, and are held only once.
             let isFirstAttempt: Bool = if case .inline = scope.validation { true } else { false }
             if isFirstAttempt || pending.acks == 0,

@@ -1,6 +1,7 @@
 import BrokerRuntime
 import CommitLog
 import Partitions
+import RemoteReads
 import Requests
 import Shares
 import Vocabulary
@@ -242,6 +243,11 @@ final class SharePartition {
             serve(active, bounds)
         } while mustServeAgain && !isRetired
         isServing = false
+        if active.source.takeLostRecords() {
+            for call in fetches where call.isFetching {
+                call.failFetch(in: scope.key, ShareError(ExpiredLease.code, ExpiredLease.message))
+            }
+        }
         if active.queue.hasChanges { active.writer.write() }
         active.deadLetters.startIfNeeded()
         log.report(active.queue.takeEvents(), of: active.queue, scope, services)

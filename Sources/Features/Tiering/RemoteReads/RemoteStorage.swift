@@ -36,6 +36,8 @@ package final class RemoteStorage: Sendable {
         package var backfillProblem: String?
         /// A source whose objects are needed, and cannot be found.
         package var missingSource: RemoteSource?
+        /// A source that has deleted this cluster's restore point, because the lease on it had expired.
+        package var expiredSource: RemoteSource?
     }
 
     package let cache: RemoteCache = RemoteCache()

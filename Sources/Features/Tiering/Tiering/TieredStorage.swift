@@ -70,7 +70,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
         enabledAt = enabledAt ?? now
         loop.remote.storage.count {
             ($0.downloadProblem, $0.deletionProblem) = (downloader.problem, collector.problem)
-            $0.leaseProblem = leases.problem
+            ($0.leaseProblem, $0.expiredSource) = (leases.problem, sources.expired)
             ($0.backfillProblem, $0.missingSource) = (
                 backfiller.problem ?? fileCheck.problem, sources.missing
             )

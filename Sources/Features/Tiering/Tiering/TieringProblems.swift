@@ -73,7 +73,14 @@ extension TieringFeature {
                     "Remove the cause; the topic's config remote.storage.download=true then repeats the download. To leave the records to the bucket, delete that config and set a local retention. If only the bucket has an offset, then set local.retention.ms=1 until the replicas have deleted it, and run 'topic disable-tiering' again."
             )
         }
-        if let source = counters.missingSource {
+        if let source = counters.expiredSource {
+            add(
+                "expired_lease",
+                "The lease of this restored cluster has expired, and the original (history \(source.history)) has deleted its restore point. Restored records can disappear at any time.",
+                remedy:
+                    "Restore into a new cluster. To let a drill stay stopped for longer, raise its remote.storage.restore.lease.ms."
+            )
+        } else if let source = counters.missingSource {
             add(
                 "missing_original",
                 "The restored records of history \(source.history) are no longer at \(source.url ?? "remote.storage.url").",

@@ -13,10 +13,13 @@ struct ReadFailure: Error {
     let offset: Int64
     let reason: String
     let isCorruption: Bool
+    /// Remote data is missing or corrupt.
+    private(set) var isDataLoss: Bool = false
 
     init(_ error: RemoteError, at offset: Int64) {
         (self.offset, reason) = (offset, "\(error)")
         if case .local(.corrupted) = error { isCorruption = true } else { isCorruption = false }
+        isDataLoss = error.isDataLoss
     }
 
     init(corruption reason: String, at offset: Int64) {

@@ -50,6 +50,7 @@ final class TaskSource {
     /// The queue's position when no ready record was in memory. Searching again is futile until the reread ends.
     private var emptyScanAt: Int64?
     private var readAheadPausedUntil: Instant?
+    private var hasLostRecords: Bool = false
     private var errorLine: RepeatedLine = RepeatedLine()
     private var retentionLine: RepeatedLine = RepeatedLine()
 
@@ -279,10 +280,14 @@ final class TaskSource {
         }
     }
 
+    /// Whether a read has failed because of an `ExpiredLease` since the last call.
+    func takeLostRecords() -> Bool { exchange(&hasLostRecords, with: false) }
+
     /// - Returns: when to read again.
     private func report(_ failure: ReadFailure, _ reader: TieredReader) -> Instant? {
         // Retention has overtaken the read.
         if failure.offset < reader.startOffset.value { return nil }
+        if failure.isDataLoss, loop.remote.hasExpiredLease { hasLostRecords = true }
         if failure.isCorruption {
             loop.post(.control(ReplicaFault.suspected(scope.partition, from: Offset(failure.offset))))
         }

@@ -10,12 +10,15 @@ import Vocabulary
 /// Follows the objects of a restored cluster's originals when the bucket is moved or copied.
 final class SourceMonitor {
     private let loop: ControlEnvironment
+    private let leases: LeaseMonitor
     private var searched: Set<UUID128> = []
     private var isSearching: Bool = false
     /// A read from it has failed, and it is at none of its possible URLs.
     private(set) var missing: RemoteSource?
 
-    init(loop: ControlEnvironment) { self.loop = loop }
+    init(loop: ControlEnvironment) { (self.loop, leases) = (loop, LeaseMonitor(loop: loop)) }
+
+    var expired: RemoteSource? { leases.expiredSource }
 
     private var elsewhere: [RemoteSource] { loop.image.remote.sources.filter { $0.url != nil } }
 
@@ -48,6 +51,7 @@ final class SourceMonitor {
             }
         } then: { [unowned self] in
             isSearching = false
+            leases.check(unreadable: unreadable)
         }
     }
 }
