@@ -226,7 +226,7 @@ let tests: [Module] = [
     Module("Host/TLSTests", uses: "TLS Vocabulary"),
     Module("Clients/ClientTests", uses: "Admin Authentication BenchLoad Client ClientSessions Cryptography Messages MirrorCopy Records TestSeeds Vocabulary Wire ZooKeeper"),
     Module("Tools/SchemaGeneratorTests", uses: "SchemaGenerator"),
-    Module("Simulation/SimulationTests", uses: "BrokerRuntime Messages Metadata Partitions Ports Records SimulatedDisk Simulation TestSeeds Vocabulary Wire ZooKeeper"),
+    Module("Simulation/SimulationTests", uses: "Admin BackupAdmin BrokerRuntime Client Messages Metadata Partitions PlacementAdmin Ports Records SimulatedDisk Simulation TestSeeds Vocabulary Wire ZooKeeper"),
 ]
 
 let modulesByName = Dictionary(uniqueKeysWithValues: modules.map { ($0.name, $0) })

@@ -12,6 +12,8 @@ final class SimulatedStore {
     var willWritePoint: (_ bytes: [UInt8]) throws(Violation) -> Void = { _ in }
     /// False while another cluster, or the operator, may delete objects.
     var checksPoints: Bool = true
+    /// Of the objects with records, repetitions included.
+    private(set) var uploadedSegmentBytes: Int = 0
     private let world: World
     private var chance: SeededGenerator
     /// Without a broker, the fault affects all of them.
@@ -98,7 +100,9 @@ final class SimulatedStore {
 
     private func apply(_ request: ObjectRequest, from broker: Int) -> ObjectResult {
         switch request.operation {
-        case .put(let key, _): world.note(.broker(broker), "put", text: key)
+        case .put(let key, let bytes):
+            world.note(.broker(broker), "put", text: key)
+            if key.hasSuffix(".log") { uploadedSegmentBytes += bytes.count }
         case .delete(let keys): world.note(.broker(broker), "delete", text: keys.joined(separator: " "))
         default: break
         }

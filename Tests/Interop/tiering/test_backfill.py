@@ -10,7 +10,6 @@ from Support.cluster import logged
 from Support.features.backups import BACKED_UP, HOUR, LARGE, elect, fill, stop_uploads, write_at
 from Support.features.tiering import (
     EARLIEST_LOCAL,
-    leader,
     numbered,
     offset,
     properties,
@@ -83,8 +82,7 @@ def test_a_diverged_leader_keeps_the_common_records_and_saves_the_others(start, 
     assert any(b"diverged" in path.read_bytes() for path in segments)
 
 
-@pytest.mark.parametrize("outage", [False, True])
-def test_a_download_does_not_bring_back_the_diverged_records_of_a_follower(start, tmp_path, outage):
+def test_a_download_does_not_bring_back_the_diverged_records_of_a_follower(start):
     cluster = start(3)
     first, second, _ = cluster.servers
     cluster.create("t", [[1, 2]], BACKED_UP | UNCLEAN | {"remote.log.copy.disable": "true"})
@@ -95,34 +93,11 @@ def test_a_download_does_not_bring_back_the_diverged_records_of_a_follower(start
     cluster.tool("topic", "alter", "t", "--config=remote.log.copy.disable=false", "--config=local.retention.bytes=1000")
     write_at(cluster, now_ms(), LARGE[:12])
     eventually(lambda: offset(cluster, "t", EARLIEST_LOCAL) == 10, 20)
-    if outage:
-        (tmp_path / "bucket").rename(tmp_path / "away")
     first.start(40)
-    if outage:
-        eventually(lambda: logged(first, "Cannot load producer state"), 30)
-        shutil.copytree(tmp_path / "away", tmp_path / "bucket", dirs_exist_ok=True)
     cluster.tool("topic", "disable-tiering", "t")
     elect(cluster, 1, 2)
     assert cluster.values("t") == {0: LARGE[:12]}
     assert any(b"diverged" in path.read_bytes() for path in first.partition_directory("t").parent.glob("*/*.log"))
-
-
-def test_a_reset_is_refused_while_the_leader_waits_for_the_bucket(start, tmp_path):
-    cluster = start(3)
-    first, second, _ = cluster.servers
-    cluster.create("t", [[1, 2]], BACKED_UP | UNCLEAN)
-    second.stop()
-    write_at(cluster, now_ms(), numbered(5))
-    first.stop()
-    (tmp_path / "bucket").rename(tmp_path / "lost")
-    second.start(40)
-    eventually(lambda: logged(second, "Cannot restore a partition"), 30)
-    first.start(40)
-    assert "waits for the bucket: t-0" in cluster.tool("cluster", "reset-bucket", "--yes", code=1)
-    second.stop()
-    assert leader(cluster, "t") is first
-    reset_after_election(cluster)
-    assert cluster.values("t") == {0: numbered(5)}
 
 
 def test_a_restored_cluster_downloads_once_the_original_is_gone(start, tmp_path):

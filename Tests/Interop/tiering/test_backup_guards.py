@@ -88,16 +88,12 @@ def test_tiering_stays_on_while_a_removed_segment_is_still_readable(start, tmp_p
         assert "tiering is off" in command.result()
 
 
-@pytest.mark.parametrize("cause", ["no upload", "open transaction"])
-def test_a_gap_that_the_bucket_cannot_fill_keeps_the_later_segments(start, cause):
+def test_a_gap_within_an_open_transaction_keeps_the_later_segments(start):
     cluster = fill(start(), BACKED_UP, LARGE[:12])
     producer = transactional_producer(cluster, "writer")
     producer.begin_transaction()
-    if cause == "open transaction":
-        producer.produce("t", b"open")
-        assert producer.flush(30) == 0
-    else:
-        stop_uploads(cluster)
+    producer.produce("t", b"open")
+    assert producer.flush(30) == 0
     for value in LARGE[12:22]:
         cluster.write("t", {0: [value]})
     stop_uploads(cluster)
@@ -107,21 +103,7 @@ def test_a_gap_that_the_bucket_cannot_fill_keeps_the_later_segments(start, cause
     second_segment(cluster).unlink()
     assert cluster.start().values("t") == {0: LARGE[:10] + LARGE[20:22]}
     assert logged(cluster.servers[0], "the bucket has the records before offset")
-    assert bool(logged(cluster.servers[0], "may include transaction markers")) == (cause == "open transaction")
-    cluster.tool("topic", "alter", "t", "--config", "remote.storage.download=true")
-    eventually(lambda: "only the bucket has offset 10" in cluster.tool("cluster", "status", code=None), 30)
-
-
-def test_tiering_stays_on_after_a_gap_was_replicated(start):
-    cluster = start(2)
-    cluster.create("t", [[1]], BACKED_UP)
-    for number, value in enumerate(LARGE[:25]):
-        if number == 18:
-            stop_uploads(cluster)
-        cluster.write("t", {0: [value]})
-    cluster.stop()
-    second_segment(cluster).unlink()
-    cluster.start().tool("topic", "reassign", "t", "--replicas", "2,1", "--wait")
+    assert logged(cluster.servers[0], "may include transaction markers")
     cluster.tool("topic", "alter", "t", "--config", "remote.storage.download=true")
     eventually(lambda: "only the bucket has offset 10" in cluster.tool("cluster", "status", code=None), 30)
 

@@ -10,25 +10,22 @@ from Support.cluster import SHORT_WAITS, STEADY_ROLES, logged
 from Support.features.backups import BACKED_UP, COPY_RATE, HOUR, LARGE, elect, recover, write_at
 from Support.features.tiering import (
     EARLIEST_LOCAL,
-    LAST_TIERED,
     numbered,
     offset,
     properties,
     wait_evicted,
-    wait_restore_point,
 )
-from Support.formats.share_wire import call
 
 OLD = LARGE[:20]
 
 
 @pytest.fixture
 def start(new_cluster, tmp_path):
-    def started(values=OLD):
+    def started():
         extra = SHORT_WAITS | STEADY_ROLES | {"follower.fetch.last.tiered.offset.enable": "true"}
         cluster = new_cluster(3, properties(f"file://{tmp_path}/bucket") | extra).start()
         cluster.create("t", [[1]], BACKED_UP | {"local.retention.ms": str(HOUR), "min.insync.replicas": "1"})
-        write_at(cluster, now_ms(), values)
+        write_at(cluster, now_ms(), OLD)
         elect(cluster, 1, 2)
         return cluster
 
@@ -99,50 +96,19 @@ def test_a_recovery_waits_for_the_disk_with_the_only_copy(start, tmp_path):
     assert cluster.values("t") == {0: OLD}
 
 
-def test_a_gap_after_a_partial_upload_is_reported_until_it_is_trimmed(start, tmp_path):
-    cluster = start(numbered(500, size=2000))
-    reset(cluster, tmp_path)
-    eventually(lambda: offset(cluster, "t", LAST_TIERED) > 0, 90, every=0.5)
-    cluster.servers[0].stop()
-    lift_limit(cluster)
-    cluster.write("t", {0: [b"after"]})
-    wanted = [{"name": "t", "partitions": [{"partitionIndex": 0, "timestamp": 1}]}]
-    response = call(cluster.servers[1], "ListOffsets", 11, replicaId=-1, topics=wanted)
-    assert response["topics"][0]["partitions"][0]["errorCode"], "a search by time must not skip the gap"
-    cluster.tool("cluster", "unregister", "1")
-    wait_status(cluster, "topic trim t --partition 0 --before 500")
-    cluster.tool("topic", "trim", "t", "--partition", "0", "--before", "500", "--yes")
-    wait_restore_point(cluster)
-    eventually(lambda: offset(cluster, "t", LAST_TIERED) == 500, 30)
-
-
-def test_a_topic_without_uploads_is_uploaded_again(start, tmp_path):
-    cluster = start()
-    cluster.tool("topic", "alter", "t", "--config=remote.log.copy.disable=true", "--config=local.retention.ms=-2")
-    reset(cluster, tmp_path)
-    assert "tiered topic t" in cluster.tool("config", "set", "--cluster", "log.cleanup.policy=compact", code=1)
-    lift_limit(cluster)
-    wait_status(cluster, "only copy", shown=False)
-    elect(cluster, 2, 1)
-    assert cluster.values("t") == {0: OLD}
-
-
-@pytest.mark.parametrize("fault", ["emptied", "refusing", "unmarked"])
-def test_a_follower_that_ends_before_its_leaders_start_keeps_its_log_until_the_reset(start, tmp_path, fault):
+def test_a_follower_that_ends_before_its_leaders_start_keeps_its_log_while_the_store_refuses(start, tmp_path):
     cluster = start()
     first = cluster.servers[0]
     first.stop()
     write_at(cluster, now_ms() - 2 * HOUR, [b"evicted"])
     wait_evicted(cluster, "t")
     bucket = tmp_path / "bucket"
-    (min(bucket.glob("*/cluster/marker-*")) if fault == "unmarked" else bucket).rename(tmp_path / "lost")
-    if fault == "refusing":
-        bucket.symlink_to(bucket)
+    bucket.rename(tmp_path / "lost")
+    bucket.symlink_to(bucket)
     first.start(40)
     eventually(lambda: logged(first, "A follower may have the only copy"), 30)
-    if fault == "refusing":
-        wait_status(cluster, "symbolic links")
-        bucket.unlink()
+    wait_status(cluster, "symbolic links")
+    bucket.unlink()
     assert any(OLD[0] in path.read_bytes() for path in first.partition_directory("t").glob("*.log"))
     assert "t-0 on broker 1" in cluster.tool("cluster", "reset-bucket", "--yes", code=1)
     cluster.tool("cluster", "reset-bucket", "--yes", "--force")

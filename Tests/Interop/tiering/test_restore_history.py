@@ -123,18 +123,6 @@ def test_a_time_selects_the_point_for_a_topic_and_for_a_cluster(start, bucket, t
     assert drill.values("t") == {0: values}
 
 
-def test_deleted_records_leave_an_idle_bucket_after_the_retention(start, bucket):
-    cluster = start(1, {"remote.storage.restore.retention.ms": 6000})
-    cluster.create("t", [[1]], TIERED)
-    cluster.write("t", {0: [b"secret"]})
-    wait_restore_point(cluster)
-    deleted = time.monotonic()
-    cluster.tool("topic", "delete", "t")
-    eventually(lambda: not holds(bucket, b"secret"), timeout=60, what="the collection")
-    assert time.monotonic() - deleted > 5
-    eventually(lambda: len(points(cluster)) == 1 and not contents(bucket, "*/cluster/expired/*"), timeout=30)
-
-
 def test_verification_finds_corruption_and_an_interrupted_restore_continues(start, bucket):
     cluster, values = start(1, RETAINED), numbered(60, size=100_000)
     cluster.create("t", [[1]], TIERED)
@@ -236,26 +224,6 @@ def test_a_leaderless_partition_holds_back_only_the_partitions_with_transactions
     assert "away-0: they had no leader" in said and "partner-0: their transactions" in said
     assert restored.values("away") == restored.values("partner") == {0: [b"first"]}
     assert restored.values("plain") == {0: [b"later"]}
-
-
-@pytest.mark.parametrize("config", [TIERED, COMPACTED], ids=["delete", "compact"])
-def test_a_long_first_upload_holds_up_no_other_topic(start, config):
-    cluster = start(1, {"remote.log.manager.copy.max.bytes.per.second": 500_000})
-    cluster.create("orders", [[1]], TIERED)
-    cluster.create("archive", [[1]], {"cleanup.policy": config.get("cleanup.policy", "delete")})
-    eventually(lambda: points(cluster), 30, what="the first restore point")
-    producer = Producer(cluster.client_config({"batch.num.messages": 2}))
-    for value in numbered(50, size=100_000):
-        producer.produce("archive", value, value[:4])
-    assert producer.flush(30) == 0
-    cluster.tool("topic", "alter", "archive", "--config", "remote.storage.enable=true")
-    cluster.write("orders", {0: [b"order"]})
-    wait_partial_point(cluster, behind=lambda count: count == 1)
-    cluster.tool("topic", "restore", "orders", "--as", "copy")
-    assert cluster.values("copy") == {0: [b"order"]}
-    wait_restore_point(cluster)
-    assert "no damage" in cluster.tool("cluster", "restore", "--verify")
-    assert metric(cluster.servers[0], "broker_remote_uploaded_bytes_total") < 6_000_000
 
 
 def test_a_recovery_from_old_metadata_continues_with_the_newer_manifests(start, bucket):

@@ -11,7 +11,7 @@ from Support.clients.share_workers import now_ms
 from Support.cluster import SHORT_WAITS, STEADY_ROLES, metric
 from Support.features.backups import BACKED_UP, COPY_RATE, GIVE_UP_BUCKET, INTERVAL, LARGE, fill, point_files, points
 from Support.features.mirroring import transactional_producer
-from Support.features.tiering import EARLIEST, RETAINED, holds, numbered, offset, properties, wait_restore_point
+from Support.features.tiering import RETAINED, holds, numbered, properties, wait_restore_point
 
 VALUES = numbered(100)
 SLOW = b"slow" * 15_000
@@ -41,12 +41,12 @@ def znode(cluster, *words):
 
 
 @contextmanager
-def uploading(cluster, bucket, policy="delete"):
+def uploading(cluster, bucket):
     """The block runs while a point uploads the topic `slow`, and receives the time. Afterwards there is a new point."""
     for name in ("deleted", "untiered", "trigger"):
         cluster.create(name, [[1]], BACKED_UP)
         cluster.write(name, {0: VALUES})
-    cluster.create("slow", [[1]] * 8, BACKED_UP | {"cleanup.policy": policy})
+    cluster.create("slow", [[1]] * 8, BACKED_UP)
     znode(cluster, "create", "/app", "setting")
     wait_restore_point(cluster)
     cluster.tool("config", "set", "--cluster", f"{INTERVAL}=600000", f"{COPY_RATE}=10000")
@@ -62,15 +62,6 @@ def uploading(cluster, bucket, policy="delete"):
     assert point_files(bucket) <= before, "the uploads have already ended"
     cluster.tool("config", "unset", "--cluster", COPY_RATE)
     eventually(lambda: point_files(bucket) - before, 90)
-
-
-@pytest.mark.parametrize("policy", ["delete", "compact,delete"])
-def test_retention_waits_for_the_uploads_of_a_point(start, bucket, policy):
-    cluster = start(1, RETAINED)
-    with uploading(cluster, bucket, policy) as at:
-        cluster.tool("topic", "alter", "slow", "--config=retention.ms=1")
-    eventually(lambda: all(offset(cluster, "slow", EARLIEST, index) for index in range(8)), 60, what="retention")
-    assert restore(cluster, start, bucket, "--at", at).values("slow") == {index: [SLOW] for index in range(8)}
 
 
 def test_a_point_lacks_the_mistakes_that_were_made_during_its_uploads(start, bucket):

@@ -1,7 +1,6 @@
 """Uploads, reads and deletions with a directory as the object store."""
 
 import shutil
-import time
 
 import pytest
 
@@ -31,7 +30,7 @@ from Support.features.tiering import (
     wait_evicted,
     wait_restore_point,
 )
-from Support.formats.share_wire import call, error
+from Support.formats.share_wire import error
 
 
 @pytest.fixture
@@ -215,39 +214,6 @@ def test_records_within_the_local_retention_stay_when_tiering_ends_after_a_move(
     cluster.tool("topic", "alter", "t", *off)
     eventually(lambda: offset(cluster, "t", LAST_TIERED) == -1, what="the end of tiering")
     assert cluster.values("t") == {0: values}
-
-
-def test_an_unclean_leader_continues_after_the_uploaded_records(start):
-    cluster = start(3)
-    first, second, _ = cluster.servers
-    unsafe = {"unclean.leader.election.enable": "true", "min.insync.replicas": "1"}
-    cluster.create("t", [[1, 2]], TIERED | unsafe)
-    cluster.write("t", {0: [b"both"]})
-    second.stop()
-    cluster.write("t", {0: numbered(50)})
-    wait_evicted(cluster, "t")
-    cluster.crash(first)
-    second.start(60)
-    cluster.write("t", {0: [b"after"]})
-    wait_evicted(cluster, "t")
-    first.start(60)
-    cluster.wait_in_sync()
-    records = cluster.read("t")[0]
-    assert [record.value() for record in records] == [b"both", *numbered(50), b"after"]
-    wanted = [{"topic": "t", "partitions": [{"partition": 0, "leaderEpoch": records[50].leader_epoch()}]}]
-    assert call(second, "OffsetForLeaderEpoch", 4, topics=wanted)["topics"][0]["partitions"][0]["endOffset"] == 51
-
-
-def test_rate_limits_slow_uploads_and_remote_reads(start):
-    limits = {f"remote.log.manager.{way}.max.bytes.per.second": 100_000 for way in ("copy", "fetch")}
-    cluster, values = start(1, limits), numbered(400, size=1000)
-    cluster.create("t", [[1]], TIERED)
-    began = time.monotonic()
-    cluster.write("t", {0: values})
-    wait_evicted(cluster, "t")
-    uploaded = time.monotonic()
-    assert cluster.values("t") == {0: values}
-    assert uploaded - began > 2.5 and time.monotonic() - uploaded > 2.5
 
 
 def test_a_cluster_whose_disks_were_rolled_back_leaves_the_bucket_alone(start, bucket, tmp_path):
