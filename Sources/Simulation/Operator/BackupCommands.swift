@@ -1,10 +1,14 @@
 import Admin
 import BackupAdmin
 import Client
+import Configuration
+import CoreProperties
 import HashTreeCollections
 import Messages
 import Metadata
 import Partitions
+import PlacementAdmin
+import Records
 import RemoteLog
 import Vocabulary
 
@@ -109,7 +113,7 @@ final class BackupCommands {
                     ("retention.ms", "-1"), ("retention.bytes", "-1"), ("min.compaction.lag.ms", "86400000"),
                     ("max.compaction.lag.ms", "\(Int64.max)"),
                 ]
-                _ = try restore.includeSchemas()
+                _ = try restore.includeSchemas() + restore.includePositions()
                 let behind =
                     cluster.storedPoint(restore.point.name, of: restore.point.history, at: url)?.behind ?? [:]
                 copy = (restore.point, Set(behind.keys), false)
@@ -141,10 +145,55 @@ final class BackupCommands {
                         log, in: Self.copyName, reaching: topic.partitions[Int(log.partition)].endOffset)
                 )
             }
+        let covered = partitions.filter { $0.log.tieredSinceMs == 0 }
+        let checker = RestoreChecker(covered, pointMs: pointMs, behind: behind)
         world.check("the restored topic \(topic.name)") { () throws(Violation) in
-            try RestoreChecker(
-                partitions.filter { $0.log.tieredSinceMs == 0 }, pointMs: pointMs, behind: behind
-            ).checkRecords()
+            try checker.checkRecords()
+            if let committer = cluster.topics?.committer,
+                covered.contains(where: { $0.log === committer.log })
+            {
+                let position = committer.position(
+                    in: cluster, BlockingClient(cluster: cluster), of: Self.copyName)
+                try checker.check(position: position, of: committer)
+            }
+        }
+    }
+
+    // MARK: - The default for tiering
+
+    /// Ends a run, because it also tiers the topics that the ledger takes for local.
+    func coverTopicsByDefault() {
+        guard isAvailable else { return }
+        let (name, admin) = ("local", TopicAdmin(cluster: cluster, replicas: 1...3))
+        let place = TopicPartition(topic: name, partition: 0)
+        func requireStatus(namesTopic: Bool) {
+            cluster.require("status names the topics without a backup", everyMs: 500) {
+                let coverage = CommandSession.run(in: cluster) { try StatusSurvey($0).facts.backupCoverage }
+                return coverage??.uncoveredTopics.contains(name) == namesTopic ? nil : cluster.standing
+            }
+        }
+        CommandSession.require("a topic takes writes", in: cluster) { session in
+            _ = try session.call(admin.creation(of: name, partitions: 1, configs: []))
+            var builder = BatchBuilder()
+            builder.append(timestamp: world.wallClockMs, key: nil, value: [1])
+            let request = ProduceRequest(topic: name, batches: [(0, builder.finish())], timeoutMs: 1000)
+            try session.refresh(topics: [name])
+            guard case let leader = session.leader(of: place), leader != .none else {
+                throw ClientError.timedOut
+            }
+            let response = try session.call(request, to: .broker(leader), versionMax: 12)
+            try ClientError.check(response.responses[0].partitionResponses[0].errorCode)
+        }
+        requireStatus(namesTopic: true)
+        for value in ["true", "false"] {
+            let change = AdminRequests.alterConfigs(
+                AdminRequests.brokerResource, "", set: [(NodeProperties.tiersByDefault.name, value)],
+                delete: [])
+            CommandSession.require("the default for tiering can be set", in: cluster) { try $0.alter(change) }
+        }
+        requireStatus(namesTopic: false)
+        CommandSession.require("a topic that status does not name is backed up", in: cluster) {
+            try RestorePoints($0).find(at: nil, topic: name)
         }
     }
 

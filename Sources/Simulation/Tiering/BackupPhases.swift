@@ -40,6 +40,7 @@ final class BackupPhases {
         case .none:
             if options.losesObject { phase(.lostObject, incidents.loseObject) }
             phase(.emptyBucket) { cleanup.run(refusesDeletes: options.refusesDeletes) }
+            phase(.tieringDefault, BackupCommands(cluster: cluster).coverTopicsByDefault)
         case .clone: phase(.clone, incidents.clone)
         case .drill, .disaster: phase(options.restore == .drill ? .drill : .disaster, restore)
         }
@@ -115,7 +116,10 @@ final class BackupPhases {
             // The drill's world does not run any more, and the operator removes its own objects.
             store.bucket.remove { $0.hasPrefix("\(url)/\(restored.cluster.history ?? .zero)/") }
             cluster.setClocks(skewMs: 12 * FaultPlan.clockSkewMaxMs)
-            return phase(.leaseExpiry) { cleanup.run(refusesDeletes: false) }
+            return phase(.leaseExpiry) {
+                cleanup.run(refusesDeletes: false)
+                if steps.world.failure == nil { restored.checkExpiredLease() }
+            }
         }
         destroyOriginal()
         if options.movesOriginal, trial == nil, url != store.options.url, restored.isRunning {

@@ -125,6 +125,17 @@ final class RestoredCluster {
         cluster.verifyLogs()
     }
 
+    /// The drill returns after the original has deleted its restore point.
+    func checkExpiredLease() {
+        guard let source = cluster.newestImage?.remote.sources.last, let point = source.point,
+            cluster.storedPoint(point, of: source.history, at: original.simulation.store.url) == nil
+        else { return }
+        cluster.restartAll()
+        cluster.require("a drill says that its lease has expired", everyMs: 1000) {
+            CommandRunner.status(of: cluster)?.contains("expired_lease") == true ? nil : cluster.standing
+        }
+    }
+
     func cleanUp(refusesDeletes: Bool) {
         BucketCleanup(cluster: cluster, logs: cluster.topics?.logs ?? []).run(refusesDeletes: refusesDeletes)
     }

@@ -18,9 +18,10 @@ final class PositionCommitter: ClientDriver {
     }
 
     /// The group's position in this or another cluster.
-    func position(in cluster: Cluster, _ client: BlockingClient) -> Int64 {
+    /// - Parameter copy: the name under which the topic was restored.
+    func position(in cluster: Cluster, _ client: BlockingClient, of copy: String? = nil) -> Int64 {
         let topic = OffsetFetchRequest.OffsetFetchRequestTopic(
-            name: log.topicName, partitionIndexes: [log.partition])
+            name: copy ?? log.topicName, partitionIndexes: [log.partition])
         let request = OffsetFetchRequest(groupId: Self.group, topics: [topic])
         var position: Int64 = -1
         cluster.require("a group has a coordinator") {
