@@ -61,6 +61,7 @@ final class ConfigChanges {
         }
         if kind == .broker, !key.name.text.isEmpty, !acceptsAnyNode, !checkIsThisBroker(key) { return nil }
         if kind == .broker, !checkCordonedDirectories(key, assignments) { return nil }
+        if kind == .topic, !checkDemotion(key, assignments) { return nil }
         let resource = ConfigResource(kind, key.name.text)
         for (name, value) in assignments {
             guard let error = loop.configGuards[name]?(resource, value, permissions) else { continue }
@@ -95,6 +96,18 @@ final class ConfigChanges {
             }
             completion(completed + results.map { (Key($0.resource), $0.error) })
         }
+    }
+
+    /// A demotion that truncates removes records, so it needs the same permission as DeleteRecords.
+    private func checkDemotion(_ key: Key, _ assignments: [(name: String, value: String?)]) -> Bool {
+        let harmless = MirrorDemotion().description
+        guard assignments.contains(where: { $0.name == MirrorConfig.demotion && $0.value != harmless }),
+            let denial = permissions.denial(of: Access(.delete, topic: key.name.text))
+        else { return true }
+        reject(
+            key, denial,
+            "Truncating with \(MirrorConfig.demotion) needs an ACL that allows DELETE on the topic.")
+        return false
     }
 
     /// The controller only counts the entries, so a misspelled one could cordon the whole broker.
