@@ -57,13 +57,25 @@ final class ConfigDescription {
         var result = DescribeConfigsResponse.DescribeConfigsResult(
             errorMessage: nil, resourceType: resource.type, resourceName: resource.name)
         do throws(MetadataError) {
-            let all = try describe(resource.type, resource.name)
+            let all = try describe(resource.type, resource.name) + generation(of: resource)
             result.configs = resource.keys.map { keys in all.filter { keys.contains($0.name) } } ?? (resource.type == ConfigResource.Kind.broker.rawValue ? all.filter(Self.isListed) : all)
         } catch {
             result.errorCode = error.code.rawValue
             result.errorMessage = error.message.isEmpty ? nil : error.message
         }
         return result
+    }
+
+    /// Returned only on request, because tools that copy or manage configs would try to set it.
+    private func generation(of resource: DescribedResource) -> [Described] {
+        guard resource.type == ConfigResource.Kind.topic.rawValue,
+            resource.keys?.contains(LogGeneration.configName) == true
+        else { return [] }
+        var described = Described()
+        described.name = LogGeneration.configName
+        described.value = LogGeneration(ofTopic: resource.name, in: view.image).description
+        (described.readOnly, described.configSource) = (true, ConfigSource.default.rawValue)
+        return [described]
     }
 
     /// Kafka's tools take a listed rate for an active throttle.

@@ -159,6 +159,12 @@ package enum TopicProperties {
         "mirror.pending.positions", nil, in: .oneOf(["true"]), of: .topic, isListed: false,
         "Set while `topic restore` runs: consumers wait until it has restored their positions. Needletail only."
     )
+    package static let mirrorFaults: Setting<[String]> = .init(
+        "mirror.faults", [], of: .topic, isListed: false,
+        "What `mirror` has found to be wrong with this copy. Needletail only.")
+    package static let mirrorSourceGeneration: Setting<String?> = .init(
+        "mirror.source.generation", nil, in: .nonEmpty, of: .topic, isListed: false,
+        "The state of the source in which `mirror` last checked it for lost records. Needletail only.")
     /// Set on `_schemas`, so that nodes without the registry protect the topic too.
     package static let schemaRegistryManaged: Setting<String?> = .init(
         "schema.registry.managed", nil, in: .oneOf(["true"]), of: .topic, isListed: false,
@@ -191,5 +197,6 @@ package enum TopicProperties {
         mirrorDemotion, mirrorEndOffsets, mirrorPromoted, mirrorSource, shareRetentionMaxMs,
         internalSegmentBytes, remoteStorageDownload, schemaRegistryManaged, deletionProtection,
         mirrorPendingPositions,
+        mirrorFaults, mirrorSourceGeneration,
     ])
 }

@@ -13,7 +13,11 @@ package enum MirrorConfig {
     package static let endOffsets: String = TopicProperties.mirrorEndOffsets.name
     /// Set while `mirror demote` runs. See `MirrorDemotion`.
     package static let demotion: String = TopicProperties.mirrorDemotion.name
-    package static let names: [String] = [demotion, endOffsets, promoted, source]
+    /// A list of what is wrong with the copy.
+    package static let faults: String = TopicProperties.mirrorFaults.name
+    /// The source's `LogGeneration` in which the mirror has found no loss.
+    package static let sourceGeneration: String = TopicProperties.mirrorSourceGeneration.name
+    package static let names: [String] = [demotion, endOffsets, faults, promoted, source, sourceGeneration]
     /// What `source` begins with while `topic restore` fills the topic.
     package static let restorePrefix: String = "restore"
 
@@ -29,6 +33,9 @@ package enum MirrorConfig {
     {
         guard values.contains(where: { names.contains($0.name) }) else { return }
         try image.require(.rolesAndMirrors)
+        if values.contains(where: { [faults, sourceGeneration].contains($0.name) }) {
+            try image.require(.mirrorFaults)
+        }
         if let name = values.map(\.name).first(where: [demotion, endOffsets].contains),
             name == demotion || image.metadataVersion < .demotedTopics
         {
@@ -54,6 +61,9 @@ package enum MirrorConfig {
         throws(MetadataError)
     {
         if new[endOffsets] != nil || new[demotion] != nil { try image.require(.demotedTopics) }
+        if [faults, sourceGeneration].contains(where: { new[$0] != nil && new[$0] != old[$0] }) {
+            try image.require(.mirrorFaults)
+        }
         if new[demotion] != nil {
             guard new[source] != nil else {
                 throw MetadataError(
@@ -71,6 +81,11 @@ package enum MirrorConfig {
                 : "The topic is a mirror, so \(source) must keep its value. To end that, run: needletail mirror promote"
         )
     }
+}
+
+extension MetadataVersion {
+    /// Topics may have `mirror.faults` and `mirror.source.generation`.
+    package static let mirrorFaults: MetadataVersion = .packedTails
 }
 
 extension ClusterImage {

@@ -20,4 +20,15 @@ struct MirrorConfigTests {
         #expect(try !create(at: .security))
         #expect(try create(at: .rolesAndMirrors))
     }
+
+    @Test(arguments: [MirrorConfig.faults, MirrorConfig.sourceGeneration])
+    func `what a mirror has checked is stored only at a level that knows it`(name: String) throws {
+        var cluster = try Cluster.of(1)
+        try cluster.create(NewTopic(name: "t", assignments: [(0, [1])]))
+        for level in [MetadataVersion.electionReasons, .mirrorFaults] {
+            cluster.append([.featureSet(name: MetadataVersion.feature, level: level.rawValue)])
+            let refusal = try cluster.set(.topic("t"), name, "value")?.code
+            #expect(refusal == (level == .mirrorFaults ? nil : .unsupportedVersion))
+        }
+    }
 }

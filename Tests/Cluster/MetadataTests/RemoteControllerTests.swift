@@ -173,6 +173,27 @@ struct RemoteControllerTests {
             cluster.image.remote.uploadedPartitions.count == 1 && cluster.image.remote.schedule.marker == 9)
     }
 
+    @Test func `a reset and a restore change a topic's log generation, and a trim does not`() throws {
+        var cluster = try Cluster.tiered(level: .reuploads)
+        try cluster.createTiered()
+        let key = try cluster.key("t")
+        func generation(_ topic: String = "t") -> LogGeneration {
+            LogGeneration(ofTopic: topic, in: cluster.image)
+        }
+        try cluster.remote(.markStore(7))
+        let before = generation()
+        _ = try cluster.upload(to: 10, after: nil)
+        try cluster.remote(.trim(key, 0, start: 4))
+        #expect(generation() == before && before.isSettled)
+        try cluster.remote(.resetStore(7))
+        try cluster.remote(.markStore(9))
+        #expect(!generation().isSettled)
+        try cluster.remote(.finishReupload(key, 0, manifest: nil))
+        #expect(generation() != before && generation().isSettled && generation("untiered") == .initial)
+        cluster.append([.remote(.source(RemoteSource(history: .zero, url: nil, point: nil)))])
+        #expect(generation("untiered") != .initial)
+    }
+
     @Test func `after a reset, the longest replica stays until the bucket has its records again`() throws {
         var cluster = try Cluster.tiered(level: .reuploads)
         try cluster.createTiered()
