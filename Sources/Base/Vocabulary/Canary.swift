@@ -181,6 +181,8 @@ package enum Canary: UInt8, CaseIterable, Sendable {
         case restartResetsAges = 85
         /// A start takes the whole of a compacted log for dirty.
         case forgetsCompaction = 86
+        /// A mirror deletes the records that its source has lost.
+        case mirrorsLosses = 87
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

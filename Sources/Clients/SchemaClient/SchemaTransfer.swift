@@ -60,7 +60,7 @@ package final class SchemaTransfer {
     }
 
     /// How the completely copied subjects differ for producers. A copy never deletes or replaces a version of the target.
-    package func differences() throws -> [String] {
+    package func differences() throws -> [(subject: String, text: String)] {
         let names = Set(copied.values)
         let subjects = Dictionary(grouping: source.allVersions) { ($0.body["subject"]?.string ?? "").exact }
         return try subjects.sorted { $0.key < $1.key }.compactMap { subject, versions in
@@ -76,8 +76,10 @@ package final class SchemaTransfer {
             {
                 return nil
             }
-            return
+            return (
+                subject.text,
                 "the versions of subject '\(subject)' have the ids \(expected) on the source, but \(found) on the target"
+            )
         }
     }
 

@@ -35,7 +35,7 @@ package struct MirrorCopier: Sendable {
         var servedAt: Instant = Instant(nanoseconds: .min)
 
         var hasWritableRun: Bool {
-            !copy.runs.isEmpty
+            !copy.runs.isEmpty && copy.unstoredDamage.isEmpty
                 && !holds.contains { $0.generation == copy.generation && $0.start == copy.runs[0].start }
         }
     }
@@ -63,6 +63,8 @@ package struct MirrorCopier: Sendable {
     package private(set) var writeCount: Int = 0
     /// Of the warnings taken so far.
     package private(set) var warningCount: Int = 0
+    /// Whether any copy may have `unstoredDamage`.
+    package private(set) var hasUnstoredDamage: Bool = false
 
     private static let requestBytesMax: Int = 16 << 20
     private static let bufferedBytesMax: Int = 64 << 20
@@ -82,7 +84,7 @@ package struct MirrorCopier: Sendable {
                 let key = Key(targetID: topic.targetID, partition: partition)
                 if old[key] == nil { staleMetadata = [.source, .target] }
                 slots[key] = old[key] ?? Slot(copy: PartitionCopy(topic, partition: partition))
-                slots[key]!.copy.topic = topic
+                slots[key]!.copy.update(topic)
             }
         }
         // A partition may be assigned again before its response arrives.
@@ -98,6 +100,15 @@ package struct MirrorCopier: Sendable {
         defer { warnings = [] }
         warningCount += warnings.count
         return warnings
+    }
+
+    /// - Parameter copies: as they were when their damage was read.
+    package mutating func damageWasStored(of copies: [PartitionCopy]) {
+        for copy in copies {
+            slots[Key(targetID: copy.topic.targetID, partition: copy.place.partition)]?.copy.damageWasStored(
+                copy.unstoredDamage)
+        }
+        hasUnstoredDamage = slots.values.contains { !$0.copy.unstoredDamage.isEmpty }
     }
 
     // MARK: - Held runs
@@ -240,6 +251,7 @@ package struct MirrorCopier: Sendable {
         }
         for key in keys {
             warnings += slots[key]!.copy.takeWarnings().map { "\(slots[key]!.copy.place): \($0)" }
+            if !slots[key]!.copy.unstoredDamage.isEmpty { hasUnstoredDamage = true }
         }
     }
 

@@ -12,10 +12,14 @@ package struct MirroredTopic: Equatable, Sendable {
     package let partitionCount: Int
     /// The source's `delete.retention.ms`; nil unless it is compacted.
     package let tombstoneRetentionMs: Int64?
+    /// The partitions with the fault `lostEnd`.
+    package let lostEnds: Set<Int32>
 
     package init(
-        name: String, sourceID: TopicID, targetID: TopicID, partitionCount: Int, tombstoneRetentionMs: Int64?
+        name: String, sourceID: TopicID, targetID: TopicID, partitionCount: Int, tombstoneRetentionMs: Int64?,
+        lostEnds: Set<Int32> = []
     ) {
+        self.lostEnds = lostEnds
         (self.name, self.sourceID, self.targetID) = (name, sourceID, targetID)
         (self.partitionCount, self.tombstoneRetentionMs) = (partitionCount, tombstoneRetentionMs)
     }
@@ -34,7 +38,7 @@ package struct PartitionCopy: Sendable {
     }
 
     package let place: TopicPartition
-    package var topic: MirroredTopic
+    package private(set) var topic: MirroredTopic
     package private(set) var step: Step = .targetEnd
     package private(set) var notBefore: Instant = Instant(nanoseconds: .min)
     /// Changes when responses to earlier requests must be ignored.
@@ -51,6 +55,11 @@ package struct PartitionCopy: Sendable {
     package private(set) var hasDiverged: Bool = false
     /// Compaction had removed the record by which a resumed copy recognises the source's history.
     package private(set) var isHistoryUnverified: Bool = false
+    /// The source has lacked the target's last records. Until it is seen to have them again, nothing is copied or
+    /// deleted: once the source has removed those offsets, a loss would look like any other lag.
+    package private(set) var hasLostEnd: Bool
+    /// No run is written until these faults are stored.
+    package private(set) var unstoredDamage: Set<MirrorFault.Kind> = []
     package private(set) var lastSourceEpoch: Int32 = -1
 
     private var next: Int64 = 0
@@ -64,6 +73,7 @@ package struct PartitionCopy: Sendable {
     private var failures: Int = 0
     private var mayRecover: Bool = true
     private var failingSince: Instant?
+    private var endsEarlySince: Instant?
     private var warnings: [String] = []
 
     /// A leader election takes less, and is not worth a message.
@@ -73,12 +83,29 @@ package struct PartitionCopy: Sendable {
 
     package init(_ topic: MirroredTopic, partition: Int32) {
         (self.topic, place) = (topic, TopicPartition(topic: topic.name, partition: partition))
+        hasLostEnd = topic.lostEnds.contains(partition)
     }
 
+    /// Compares the logs again if a loss was found elsewhere, or if the operator has removed its fault.
+    package mutating func update(_ new: MirroredTopic) {
+        let (wasLost, isLost) = (
+            topic.lostEnds.contains(place.partition), new.lostEnds.contains(place.partition)
+        )
+        topic = new
+        guard wasLost != isLost, isLost != hasLostEnd else { return }
+        (step, runs, check, lastSourceEpoch) = (.targetEnd, [], nil, -1)
+        (hasLostEnd, hasDiverged, notBefore) = (true, false, Instant(nanoseconds: .min))
+        generation += 1
+    }
+
+    /// Whether the target is known to have the source's records up to `copiedEnd`.
+    package var isConfirmed: Bool { source != nil && step == .sourceRecords && check == nil && !hasLostEnd }
+    /// Whether it has stopped at an error that retries do not solve.
+    package var isBlocked: Bool { problem != nil && !mayRecover && !hasLostEnd }
     package var fetchOffset: Int64 { check?.cursor ?? next }
     package var hasUnfetchedRecords: Bool { source.map { next < $0.stable } ?? true }
     /// Whether the target has everything that was committed at the source when the copy started.
-    package var isCaughtUp: Bool { problem == nil && goal != nil && goal! <= copiedEnd ?? -1 }
+    package var isCaughtUp: Bool { problem == nil && !hasLostEnd && goal != nil && goal! <= copiedEnd ?? -1 }
     package var lag: Int64? {
         source.flatMap { source in copiedEnd.map { max(0, source.end - max($0, source.start)) } }
     }
@@ -95,6 +122,8 @@ package struct PartitionCopy: Sendable {
         defer { warnings = [] }
         return warnings
     }
+
+    package mutating func damageWasStored(_ kinds: Set<MirrorFault.Kind>) { unstoredDamage.subtract(kinds) }
 
     // MARK: - Responses
 
@@ -125,7 +154,9 @@ package struct PartitionCopy: Sendable {
     /// After OFFSET_OUT_OF_RANGE.
     package mutating func found(sourceStart start: Int64, at now: Instant) {
         step = .sourceRecords
-        if check?.skip(toSourceStart: start) == true {
+        if hasLostEnd, let check, check.hasRecords, start > check.cursor {
+            divergeUncompared()
+        } else if check?.skip(toSourceStart: start) == true {
             if check!.isComplete { check = nil }
         } else if start - next > Self.gapMax {
             restart(
@@ -134,6 +165,7 @@ package struct PartitionCopy: Sendable {
         } else if start > next {
             if next > 0, !isSkipping {
                 warnings.append("the source deleted offsets \(next) to \(start - 1) before they were copied")
+                unstoredDamage.insert(.skipped)
             }
             var run = MirrorRun(at: next)
             isSkipping = !run.skip(to: start)
@@ -163,10 +195,14 @@ package struct PartitionCopy: Sendable {
                 if let offset = try check!.read(source: chunk, logStart: data.logStartOffset) {
                     return diverge("the source has another record at offset \(offset) than the target")
                 }
-                if check!.hasLostTail { isHistoryUnverified = true }
+                if check!.hasLostTail, hasLostEnd { return divergeUncompared() }
+                if check!.hasLostTail, !exchange(&isHistoryUnverified, with: true) {
+                    unstoredDamage.insert(.unverified)
+                }
                 guard check!.isComplete else { return }
                 check = nil
             }
+            (hasLostEnd, endsEarlySince) = (false, nil)
             let mirrored = try chunk.mirrored()
             let stable = data.lastStableOffset >= 0 ? data.lastStableOffset : data.highWatermark
             (source, goal) = ((max(0, data.logStartOffset), stable, data.highWatermark), goal ?? stable)
@@ -222,13 +258,20 @@ package struct PartitionCopy: Sendable {
 
     /// A leader that was just replaced can report this too. If the log grows again, its records are compared.
     private mutating func sourceEndsEarly(at now: Instant) {
+        let since = endsEarlySince ?? now
+        endsEarlySince = since
+        if now >= since.adding(milliseconds: Self.silentRetriesMs) { hasLostEnd = true }
         restart(
             "the source's log ends before offset \(next), so it has lost records that the target has",
             isRetriable: true, at: now)
     }
 
+    private mutating func divergeUncompared() {
+        diverge("the source has lost records that the target has, and has since removed their offsets")
+    }
+
     private mutating func diverge(_ reason: String) {
-        (runs, hasDiverged, notBefore) = ([], true, .distantFuture)
+        (runs, hasDiverged, hasLostEnd, notBefore) = ([], true, true, .distantFuture)
         generation += 1
         problem =
             "\(reason); delete the topic on the target to copy it again, truncate it with 'mirror demote', or promote it with --force"
@@ -241,6 +284,7 @@ package struct PartitionCopy: Sendable {
                 from: next, removed: removed, stable: stable, retentionMs: retention,
                 nowMs: clock.milliseconds), let offset = removed
         else { return }
+        unstoredDamage.insert(.missedTombstones)
         warnings.append(
             "the source compacted offset \(offset) before it was copied and may have removed tombstones, so deleted "
                 + "keys may remain on the target; to be certain, delete the topic on the target and copy it again"

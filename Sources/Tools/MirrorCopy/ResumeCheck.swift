@@ -25,6 +25,8 @@ struct ResumeCheck: Sendable {
     }
 
     var isComplete: Bool { cursor >= end }
+    /// Whether the target has records that are yet to be compared.
+    var hasRecords: Bool { tail != nil || isTailHidden }
 
     /// - Parameter chunk: nil if the target's log starts after `cursor`.
     /// - Returns: whether the source is to be read next.

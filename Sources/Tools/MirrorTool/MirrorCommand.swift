@@ -54,7 +54,7 @@ struct MirrorCopy: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "copy", abstract: "Copy topics, configs, ACLs and group offsets, and follow the source.",
         discussion: """
-            It keeps no state of its own: stop or kill it at any time, and the same command continues. Aborted \
+            It keeps its state on the target: stop or kill it at any time, and the same command continues. Aborted \
             records are not copied. It ends when all selected topics are promoted.
 
             Examples:

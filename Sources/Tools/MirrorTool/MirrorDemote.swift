@@ -215,6 +215,16 @@ struct MirrorDemote: ParsableCommand {
                 "restore points lack \(topic.name); to include it, run 'needletail config set --topic \(topic.name) \(TopicProperties.remoteStorageEnable.name)=true'"
             )
         }
+        // The source has the last records that are left.
+        let faults = MirrorFaultStore(target.link, report: report)
+        for topic in topics {
+            faults.observe(topic)
+            for fault in topic.storedFaults
+            where fault.kind == .lostEnd || !topic.isMirror && !fault.kind.isPermanent {
+                faults.set(fault, isPresent: false, in: topic.target!.id)
+            }
+        }
+        try faults.flush()
         try target.alter(
             topics.map {
                 AdminRequests.alterTopicConfigs(

@@ -17,6 +17,8 @@ final class MirrorGroups {
         let offsets: Offsets
         /// Partitions in which the target's offset is later, and stays.
         var aheadOnTarget: [TopicPartition] = []
+        /// The target's offsets that wait for the results of later records.
+        var heldAt: [TopicPartition: Int64] = [:]
         /// Why the target's offsets are not up to date.
         var problem: String?
     }
@@ -43,9 +45,12 @@ final class MirrorGroups {
     }
 
     /// - Parameter ends: the partitions to copy offsets of, each with the end of its copy.
+    /// - Parameter released: the newest offsets whose results the target has.
     /// - Parameter isFinal: waits for offsets that open transactions are about to commit.
     /// - Returns: the groups that have offsets in these partitions.
-    func copy(upTo ends: [TopicPartition: Int64], isFinal: Bool) throws -> [Group] {
+    func copy(upTo ends: [TopicPartition: Int64], released: MirrorComparison.Positions, isFinal: Bool) throws
+        -> [Group]
+    {
         if ends.isEmpty { return [] }
         if isFinal { try requireCoordinators(source) }
         let (atSource, atTarget) = (try list(source), try list(target))
@@ -66,7 +71,10 @@ final class MirrorGroups {
                 var changes: Offsets = [:]
                 for (place, offset) in group.offsets {
                     let old = current[name]?[place]
-                    let (wanted, last) = (offset.limited(to: ends[place]!), copied[name]?[place])
+                    let allowed = offset.following(old, released: released[name]?[place])
+                    if allowed != offset { group.heldAt[place] = max(0, (allowed ?? old)?.offset ?? 0) }
+                    guard let wanted = allowed?.limited(to: ends[place]!) else { continue }
+                    let last = copied[name]?[place]
                     // The source has not moved, so the target's differs by someone's choice.
                     if wanted == last, old != nil, !isFinal { continue }
                     if wanted == old { copied[name, default: [:]][place] = wanted }
@@ -89,6 +97,13 @@ final class MirrorGroups {
             }
         }
         return groups
+    }
+
+    /// Unlike `positions`, it leaves out the groups whose coordinator is missing.
+    func sourcePositions(isStable: Bool) throws -> MirrorComparison.Positions {
+        try list(source).keys.sorted().chunks(of: MirrorCluster.itemsPerRequest).reduce(into: [:]) {
+            $0.merge(try offsets(of: $1, source, isStable: isStable)) { $1 }
+        }
     }
 
     /// The committed offsets of every selected group.

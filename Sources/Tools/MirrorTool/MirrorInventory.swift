@@ -40,10 +40,30 @@ struct MirrorInventory {
         /// The source's topic is a promoted mirror of the target's.
         var isOriginal: Bool = false
         var state: State = .new
+        /// Also those that this process has found, and the target does not show yet.
+        var faults: Set<MirrorFault> = []
 
         subscript(side: MirrorCopier.Side) -> ClusterView.Topic? { side == .source ? source : target }
 
         var isMirror: Bool { targetConfigs[MirrorConfig.source] != nil }
+
+        var storedFaults: Set<MirrorFault> {
+            Set(
+                ConfigDefinition.list(targetConfigs[MirrorConfig.faults]?.value ?? "").compactMap(
+                    MirrorFault.init))
+        }
+
+        /// A running mirror may store the errors that a promotion causes, and nothing would remove them.
+        mutating func setFaults(_ found: Set<MirrorFault>) {
+            faults = found.filter { isMirror || $0.kind.isPermanent }
+        }
+
+        var faultDescriptions: [FaultDescription] { FaultDescription.all(faults, of: name) }
+
+        /// The source has lost records, which the target keeps.
+        var isStopped: Bool { state == .mirroring && faults.contains(where: \.kind.isLoss) }
+
+        func has(_ kind: MirrorFault.Kind) -> Bool { faults.contains { $0.kind == kind } }
 
         /// The target's topic is or was a copy of an earlier topic of this name.
         var isRecreated: Bool {
@@ -80,7 +100,8 @@ struct MirrorInventory {
                 name: name, sourceID: source.id, targetID: target.id,
                 partitionCount: min(source.partitions.count, target.partitions.count),
                 tombstoneRetentionMs: Self.compacts(sourceConfigs)
-                    ? sourceConfigs["delete.retention.ms"].flatMap { Int64($0.value) } ?? .max : nil)
+                    ? sourceConfigs["delete.retention.ms"].flatMap { Int64($0.value) } ?? .max : nil,
+                lostEnds: Set(faults.filter { $0.kind == .lostEnd }.compactMap(\.partition)))
         }
 
     }
@@ -135,7 +156,7 @@ struct MirrorInventory {
                 name: name.text, source: from,
                 target: targetConfigs[name] == nil ? nil : targetView.topics[name],
                 sourceConfigs: sourceConfigs[name] ?? [:], targetConfigs: targetConfigs[name] ?? [:],
-                origin: "\(cluster)/\(from.flatMap { $0.id == .zero ? nil : "\($0.id)" } ?? "")",
+                origin: Self.origin(of: from, in: sourceView),
                 hasSameSourceCluster: Self.origin(in: targetConfigs[name] ?? [:])?.hasPrefix(cluster + "/")
                     ?? false)
             topic.isOriginal =
@@ -147,8 +168,23 @@ struct MirrorInventory {
                 return nil
             }
             topic.state = state
+            topic.setFaults(topic.storedFaults)
             return topic
         }
+        guard let store = link.faults else { return }
+        topics.forEach(store.observe)
+        updateFaults(from: store)
+    }
+
+    mutating func updateFaults(from store: MirrorFaultStore) {
+        for (index, topic) in topics.enumerated() {
+            topics[index].setFaults(topic.target.map { store.faults(of: $0.id) } ?? [])
+        }
+    }
+
+    /// The value of `mirror.source` in a copy of the source's topic.
+    static func origin(of topic: ClusterView.Topic?, in view: ClusterView) -> String {
+        "\(view.clusterID ?? "")/\(topic.flatMap { $0.id == .zero ? nil : "\($0.id)" } ?? "")"
     }
 
     /// Waits until the target shows the topics and partitions that were just created.
@@ -191,14 +227,18 @@ struct MirrorInventory {
             )
         }
         guard isOfCluster else {
-            let what = topic.isMirror ? "a mirror of another cluster" : "other data"
+            let what =
+                topic.isMirror
+                ? "a mirror of another cluster, which may be the only copy if the source was restored under a new id"
+                : "other data"
             return .refused(
                 "the target has a topic of that name with \(what); check the addresses, then skip it with --exclude-topic or delete it on the target"
             )
         }
         if topic.isRecreated {
             return .refused(
-                "it was deleted and re-created on the source; delete it on the target to copy the new one")
+                "it was deleted and re-created on the source, and the target may have the only copy of the old records; keep them with 'needletail mirror promote \(topic.name) --force', or delete it on the target to copy the new one"
+            )
         }
         if target.partitions.count > source.partitions.count {
             return .refused(

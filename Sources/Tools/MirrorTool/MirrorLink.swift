@@ -39,6 +39,8 @@ final class MirrorLink {
     var observer: ((MirrorCopier) -> Void)?
     /// Decides when fetched records may be written.
     weak var schemas: MirrorSchemas? { didSet { copier.holdsRuns = schemas != nil } }
+    /// Stores the damage that copies find, which they wait for.
+    weak var faults: MirrorFaultStore?
     private(set) var topics: [MirroredTopic] = []
     private(set) var copiesRegistry: Bool = false
     let host: any MirrorHost
@@ -85,6 +87,11 @@ final class MirrorLink {
         copier.refuse(run, error.message, isRetriable: error.isUnreachable, at: now)
     }
 
+    func damageWasStored(of copies: [PartitionCopy]) {
+        copier.damageWasStored(of: copies)
+        nextSchedule = now
+    }
+
     /// Sends admin calls at once, and waits for all of them.
     func send<Response: Message>(_ calls: [(some ClientCall, Cluster.Target)], at side: Side) throws
         -> [Result<Response, ClientError>]
@@ -102,6 +109,7 @@ final class MirrorLink {
         while now < limit {
             try turn(until: limit)
             try schemas?.checkWaitingRuns()
+            try faults?.storeDamage()
         }
     }
 

@@ -70,6 +70,9 @@ struct NameFilter {
     /// Whether it selects more than `plainNames`.
     var isOpenEnded: Bool { included.isEmpty || plainNames.count < included.count }
 
+    /// Whether it selects every name that it does not exclude.
+    var includesAll: Bool { included.isEmpty }
+
     func selects(_ name: String) -> Bool {
         (included.isEmpty || included.contains { $0.matches(name) })
             && !excludes(name)

@@ -67,6 +67,8 @@ struct MirrorPromote: ParsableCommand {
         let link = MirrorLink(on: host, timeoutMs: connection.requestTimeout)
         try link.connect()
         let filter = try NameFilter(included: topics, excluded: excludeTopic)
+        let report = MirrorReport(link)
+        let faults = MirrorFaultStore(link, report: report)
         var inventory = try MirrorInventory(link, selecting: filter)
         let known = inventory.topics.filter { link.hasSource ? $0.hasSameSourceCluster : true }
         let mirror = link.hasSource ? "mirror of this source" : "mirrored topic"
@@ -76,7 +78,6 @@ struct MirrorPromote: ParsableCommand {
         if known.isEmpty {
             throw MirrorError("the target has no \(mirror); run 'needletail mirror --from' first")
         }
-        let report = MirrorReport(link)
         let groups = try groups.filter().map { MirrorGroups(link, selecting: $0) }
         let topics = MirrorTopics(link, skippedConfigs: excludeConfig, report: report)
         let comparison = MirrorComparison(link, topics: topics, groups: groups, report: report)
@@ -93,12 +94,13 @@ struct MirrorPromote: ParsableCommand {
                 try schemas?.copy(for: inventory, validateOnly: true).values.sorted().forEach(
                     report.problem)
             }
-            try copyRecords(link, &inventory, filter, topics, comparison, report)
+            try copyRecords(link, &inventory, filter, topics, comparison, faults, report)
             ends = link.copiedEnds.filter {
                 $0.key.topic != TopicName.schemas || filter.selects($0.key.topic)
             }
-            positions = try awaitQuiet(link, upTo: ends, filter, topics, groups, comparison, report)
+            positions = try awaitQuiet(link, upTo: ends, filter, topics, groups, comparison, faults, report)
             if let schemas { try copy(schemas, link, inventory, report) }
+            try faults.flush()
         } else if known.contains(where: \.isMirror) {
             report.warnOnce(
                 "without the source, nothing is compared: its newest records may be missing, a transaction may "
@@ -106,6 +108,8 @@ struct MirrorPromote: ParsableCommand {
                     + "commit, and quotas and group configs, including dead-letter topics, are not copied"
             )
         }
+        inventory.updateFaults(from: faults)
+        showFaults(of: inventory, report)
         let mirrors = known.filter(\.isMirror)
         let clusters = Set(
             mirrors.map { $0.targetConfigs[MirrorConfig.source]!.value.prefix { $0 != "/" } })
@@ -138,6 +142,14 @@ struct MirrorPromote: ParsableCommand {
         }
     }
 
+    /// With the source, this command checks for itself what the other faults record.
+    private func showFaults(of inventory: MirrorInventory, _ report: MirrorReport) {
+        for fault in inventory.topics.flatMap(\.faultDescriptions)
+        where !source.isGiven || fault.kind.isLoss || fault.kind.isPermanent {
+            report.warnOnce(fault.message)
+        }
+    }
+
     private func compareSecurity(_ link: MirrorLink, _ report: MirrorReport) throws {
         if !noAcls { try MirrorACLs(link, report: report).compare() }
         try MirrorCoverage(link, report: report).checkUsers()
@@ -149,7 +161,7 @@ struct MirrorPromote: ParsableCommand {
 
     private func copyRecords(
         _ link: MirrorLink, _ inventory: inout MirrorInventory, _ filter: NameFilter, _ topics: MirrorTopics,
-        _ comparison: MirrorComparison, _ report: MirrorReport
+        _ comparison: MirrorComparison, _ faults: MirrorFaultStore, _ report: MirrorReport
     ) throws {
         if try topics.addPartitions(to: inventory.topics) {
             inventory = try MirrorInventory.settled(
@@ -158,9 +170,15 @@ struct MirrorPromote: ParsableCommand {
         try comparison.checkMirrors(inventory)
         try comparison.checkPromoted(inventory.topics.filter { $0.state == .promoted })
         try requireNoProblems(report)
+        try SourceLossCheck(link, store: faults).review(&inventory)
+        // Also where the source has lost its oldest records, so that the target ends up with both those and the newest.
         link.copy(inventory.mirrored)
         try link.catchUp(every: 5000) { report.progress(link.copier, groupCount: 0) }
         report.problems(of: link.copier.copies)
+        faults.update(from: link.copier.copies)
+        try faults.flush()
+        inventory.updateFaults(from: faults)
+        showFaults(of: inventory, report)
         try requireNoProblems(report)
     }
 
@@ -190,12 +208,18 @@ struct MirrorPromote: ParsableCommand {
     /// - Returns: the source's positions.
     private func awaitQuiet(
         _ link: MirrorLink, upTo ends: [TopicPartition: Int64], _ filter: NameFilter, _ topics: MirrorTopics,
-        _ groups: MirrorGroups?, _ comparison: MirrorComparison, _ report: MirrorReport
+        _ groups: MirrorGroups?, _ comparison: MirrorComparison, _ faults: MirrorFaultStore,
+        _ report: MirrorReport
     ) throws -> MirrorComparison.Positions {
         if ends.isEmpty { return try comparison.positions(at: .source) }
-        let before = try groups?.copy(upTo: ends, isFinal: true) ?? []
-        let queues = groups.map { MirrorQueues(link, groups: $0) }
-        let queuesBefore = try queues?.copy(upTo: ends) ?? []
+        let copier = groups.map { MirrorPositions(link, groups: $0) }
+        func copyPositions() throws -> (groups: [MirrorGroups.Group], queues: [MirrorQueues.Queue]) {
+            guard let copier else { return ([], []) }
+            try copier.hold(copier.read(isFinal: true), MirrorInventory(link, selecting: filter))
+            try copier.awaitRecords(forMs: 500)
+            return try copier.copy(upTo: ends, isFinal: true)
+        }
+        let before = try copyPositions()
         let positions = try comparison.positions(at: .source)
         try link.wait(milliseconds: quietFor.milliseconds)
         let inventory = try MirrorInventory(link, selecting: filter)
@@ -205,9 +229,12 @@ struct MirrorPromote: ParsableCommand {
         // Only --force gets here after a topic was deleted or re-created.
         let mirrored = Set(inventory.mirrored.map(\.name))
         let places = ends.keys.filter { mirrored.contains($0.topic) }.sorted()
-        try topics.trim(inventory)
-        let after = try groups?.copy(upTo: ends, isFinal: true) ?? []
-        let queuesAfter = try queues?.copy(upTo: ends) ?? []
+        let sourceStarts = link.sourceStarts
+        let after = try copyPositions()
+        if let delay = copier?.delay { report.problem(delay.message) }
+        try topics.trim(
+            inventory, limits: sourceStarts.merging(copier?.deletionLimits ?? [:], uniquingKeysWith: min),
+            SourceLossCheck(link, store: faults))
         let sourceEnds = try MirrorCluster(link: link, side: .source).offsets(of: places)
         for name in Set(sourceEnds.filter { $0.value != ends[$0.key] }.map(\.key.topic)).sorted() {
             report.problem(
@@ -225,8 +252,8 @@ struct MirrorPromote: ParsableCommand {
             report.warnOnce(
                 "the source does not say which groups have members; make sure that its consumers are stopped")
         }
-        check(before, after, ends, report)
-        check(queuesBefore, queuesAfter, ends, report)
+        check(before.groups, after.groups, ends, report)
+        check(before.queues, after.queues, ends, report)
         try requireNoProblems(report)
         return positions
     }
@@ -291,7 +318,7 @@ struct MirrorPromote: ParsableCommand {
                         topic.name,
                         set: [(MirrorConfig.promoted, topic.targetConfigs[MirrorConfig.source]!.value)],
                         // By that offset, the registry tells this promotion from the one before the demotion.
-                        delete: [MirrorConfig.source, MirrorConfig.demotion]
+                        delete: [MirrorConfig.source, MirrorConfig.demotion, MirrorConfig.sourceGeneration]
                             + (topic.name == TopicName.schemas ? [] : [MirrorConfig.endOffsets]))
                 })
             // A producer does not retry a read-only topic's error.
@@ -299,6 +326,8 @@ struct MirrorPromote: ParsableCommand {
             for topic in batch { target.link.host.write(output: "promoted \(topic.name)") }
             // Older brokers refuse this. A demotion then compares the records alone.
             try? target.alter(ends)
+            for topic in batch { target.link.faults?.removeTransientFaults(of: topic.target!.id) }
+            try target.link.faults?.flush()
         }
     }
 }

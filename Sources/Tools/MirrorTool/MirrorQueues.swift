@@ -14,6 +14,8 @@ final class MirrorQueues {
         let starts: [TopicPartition: Int64]
         /// Offsets after these that the source has finished.
         let repeatedCount: Int64
+        /// The target's positions that wait for the results of later tasks.
+        var heldAt: [TopicPartition: Int64] = [:]
         /// Why the target's position is not up to date.
         var problem: String?
     }
@@ -30,7 +32,8 @@ final class MirrorQueues {
 
     /// A position on the target never moves back, because its workers may have started.
     /// - Parameter ends: the partitions to copy positions of, each with the end of its copy.
-    func copy(upTo ends: [TopicPartition: Int64]) throws -> [Queue] {
+    /// - Parameter released: the newest positions whose results the target has.
+    func copy(upTo ends: [TopicPartition: Int64], released: MirrorComparison.Positions) throws -> [Queue] {
         try groups.shareGroups.compactMap { name, hasMembers in
             let partitions = try self.partitions(of: name, source).filter { ends[$0.place] != nil }
             var (starts, repeated): ([TopicPartition: Int64], Int64) = ([:], 0)
@@ -43,6 +46,10 @@ final class MirrorQueues {
             if starts.isEmpty { return nil }
             var queue = Queue(
                 name: name, hasMembersAtSource: hasMembers, starts: starts, repeatedCount: repeated)
+            for (place, start) in starts {
+                let limit = released[name.exact]?[place]?.offset ?? 0
+                if limit < start { queue.heldAt[place] = limit }
+            }
             do { try advance(queue, upTo: ends) } catch let error as MirrorError where !error.isUnreachable {
                 queue.problem = error.message
             }
@@ -97,7 +104,8 @@ final class MirrorQueues {
         let current = Dictionary(try partitions(of: queue.name, target).map { ($0.place, $0.startOffset) }) {
             $1
         }
-        let changes = queue.starts.sorted { $0.key < $1.key }.map { ($0.key, min($0.value, ends[$0.key]!)) }
+        let changes = queue.starts.sorted { $0.key < $1.key }
+            .map { ($0.key, min(queue.heldAt[$0.key] ?? $0.value, ends[$0.key]!)) }
             .filter { place, offset in
                 offset > (current[place] ?? nil) ?? -1
             }

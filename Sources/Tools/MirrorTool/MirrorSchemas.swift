@@ -1,6 +1,7 @@
 import Admin
 import Client
 import CommandSupport
+import JSONValues
 import Metadata
 import MirrorCopy
 import Records
@@ -18,6 +19,7 @@ final class MirrorSchemas {
     private static let sampledPartitions: Int = 3
     /// Held in memory at once.
     private static let samplesMax: Int = 64
+    private static let comparisonIntervalMs: Int64 = 60_000
     private static let place: TopicPartition = TopicPartition(topic: TopicName.schemas, partition: 0)
 
     /// To be copied with the selected topics.
@@ -37,6 +39,8 @@ final class MirrorSchemas {
     private var gate: SchemaGate
     /// What the gate has of the source's `_schemas`.
     private var loaded: (id: TopicID, end: Int64)?
+    /// The end of that topic when the subjects were last compared.
+    private var compared: (end: Int64, at: Instant)?
     /// Why that topic cannot be read.
     private var denial: String?
     /// The source's registry is a mirror of the target's.
@@ -94,8 +98,32 @@ final class MirrorSchemas {
         try report.tolerating("the subjects were not compared") {
             for difference in try target.retrying(gate.transfer.differences) {
                 report.notCopied(
-                    "\(difference); correct that with 'needletail schema register' or 'schema delete' before its producers move"
+                    "\(difference.text); correct that with 'needletail schema register' or 'schema delete' before its producers move"
                 )
+            }
+        }
+    }
+
+    /// Updates the fault `divergedSubject`. That takes a request for each version, so it waits for a change of the source's
+    /// registry or for a fault to recheck, and then for `comparisonIntervalMs`.
+    func noteDifferences(in inventory: MirrorInventory, _ faults: MirrorFaultStore) throws {
+        guard !isShared, denial == nil, let loaded else { return }
+        let mirrors = inventory.topics.filter { $0.state == .mirroring }
+        if let compared {
+            guard link.now >= compared.at.adding(milliseconds: Self.comparisonIntervalMs),
+                compared.end != loaded.end || mirrors.contains(where: { $0.has(.divergedSubject) })
+            else { return }
+        }
+        isBusy = true
+        defer { isBusy = false }
+        compared = (loaded.end, link.now)
+        try report.tolerating("the subjects were not compared") {
+            let subjects = Set(try target.retrying(gate.transfer.differences).map(\.subject.exact))
+            for topic in mirrors {
+                let isDiverged = gate.transfer.source.versions(of: topic.name).contains {
+                    subjects.contains(($0.body["subject"]?.string ?? "").exact)
+                }
+                faults.set(MirrorFault(.divergedSubject), isPresent: isDiverged, in: topic.target!.id)
             }
         }
     }
@@ -150,6 +178,7 @@ final class MirrorSchemas {
         report.warnOnce(
             "--force copies the records whose schemas the target may lack; their consumers need the source's registry"
         )
+        noteMissingSchemas(of: run.chunk.place.topic)
         link.release(run)
     }
 
@@ -251,6 +280,13 @@ final class MirrorSchemas {
         report.notCopied(
             "the records of topic \(topic) seem to have schema ids, but \(reason); its consumers need a registry with the source's ids"
         )
+        noteMissingSchemas(of: topic)
+    }
+
+    private func noteMissingSchemas(of name: String) {
+        for topic in link.topics where topic.name == name {
+            link.faults?.set(MirrorFault(.missingSchemas), isPresent: true, in: topic.targetID)
+        }
     }
 
     // MARK: - Registries

@@ -11,6 +11,9 @@ final class MirrorSession {
     private let filter: NameFilter
     private let topics: MirrorTopics
     private let groups: MirrorGroups?
+    private let positions: MirrorPositions?
+    private let faults: MirrorFaultStore
+    private let losses: SourceLossCheck
     private let acls: MirrorACLs?
     private let schemas: MirrorSchemas?
     /// As of the last pass that could compare the schemas.
@@ -18,11 +21,17 @@ final class MirrorSession {
     private let report: MirrorReport
     private var groupCount: Int = 0
 
+    /// How long `--once` waits for the records that were written while it started.
+    private static let finalWaitMs: Int64 = 3000
+
     init(
         _ link: MirrorLink, selecting filter: NameFilter, topics: MirrorTopics, groups: MirrorGroups?,
         acls: MirrorACLs?, schemas: MirrorSchemas?, report: MirrorReport
     ) {
         self.schemas = schemas
+        positions = groups.map { MirrorPositions(link, groups: $0, waitingBeyond: filter) }
+        faults = MirrorFaultStore(link, report: report)
+        losses = SourceLossCheck(link, store: faults)
         (self.link, self.filter, self.topics, self.groups, self.acls, self.report) = (
             link, filter, topics, groups, acls, report
         )
@@ -61,12 +70,19 @@ final class MirrorSession {
         while true {
             let start = link.now
             report.beginPass()
+            let read = try reporting { try positions?.read(isFinal: false) } ?? nil
             if let inventory = try reporting({ try copyTopics() }) {
                 if !inventory.topics.isEmpty, inventory.topics.allSatisfy({ $0.state == .promoted }) {
                     return link.host.write(error: "all topics are promoted; the mirror has ended")
                 }
-                try reporting { try topics.trim(inventory) }
+                try reporting {
+                    if let read { try positions?.hold(read, inventory) }
+                    try positions?.awaitRecords(forMs: min(intervalMs, 1000))
+                }
+                let starts = link.sourceStarts
                 try reporting { try copyGroups(isFinal: false) }
+                try reporting { try trim(inventory, upTo: starts) }
+                try reporting { try storeFaults(of: inventory) }
             }
             report.problems(of: link.copier.copies)
             report.endPass(startedAt: start, groupCount: groupCount)
@@ -78,10 +94,15 @@ final class MirrorSession {
     }
 
     func copyOnce(intervalMs: Int64) throws {
+        // The records are copied even if the positions cannot be read.
+        let read = Result { try positions?.read(isFinal: true) }
+        if case .failure(let error) = read, !(error is MirrorError) { throw error }
         let inventory = try copyTopics()
+        if case .success(let read?) = read { try positions?.hold(read, inventory) }
         try link.catchUp(every: intervalMs) { report.progress(link.copier, groupCount: groupCount) }
         report.problems(of: link.copier.copies)
         try schemas?.copy(for: inventory).values.sorted().forEach(report.problem)
+        try storeFaults(of: inventory)
         for topic in inventory.topics
         where report.problems.isEmpty && (topic.state == .new || topic.lacksPartitions) {
             report.problem("topic \(topic.name) was not copied completely; run the command again")
@@ -91,8 +112,12 @@ final class MirrorSession {
             report.warnOnce(
                 "\(copy.place): an open transaction holds back the records from offset \(source.stable) on")
         }
-        try topics.trim(inventory)
+        _ = try read.get()
+        try positions?.awaitRecords(forMs: Self.finalWaitMs)
+        let starts = link.sourceStarts
         try copyGroups(isFinal: true)
+        try trim(inventory, upTo: starts)
+        try faults.flush()
         report.progress(link.copier, groupCount: groupCount)
         if !report.problems.isEmpty { throw ExitCode.failure }
     }
@@ -107,6 +132,7 @@ final class MirrorSession {
 
     private func copyTopics() throws -> MirrorInventory {
         var inventory = try MirrorInventory(link, selecting: filter)
+        try reporting { try losses.review(&inventory) }
         // After the last promotion the target's ACLs are the operator's. A new topic must not precede its ACLs.
         if inventory.topics.isEmpty || inventory.topics.contains(where: { $0.state != .promoted }) {
             guard try reporting({ try acls?.copy() ?? 0 }) != nil else {
@@ -124,6 +150,7 @@ final class MirrorSession {
         if try topics.addPartitions(to: inventory.topics) || new.count > problems.count {
             inventory = try MirrorInventory.settled(
                 link, selecting: filter, failedCount: problems.count + missing.count - new.count)
+            try reporting { try losses.review(&inventory) }
         }
         inventory.topics.compactMap(\.refusal).forEach(report.problem)
         copyRecords(of: inventory)
@@ -132,18 +159,58 @@ final class MirrorSession {
     }
 
     private func copyRecords(of inventory: MirrorInventory) {
-        link.copy(inventory.mirrored.filter { schemaRefusals[$0.name] == nil } + (schemas?.registry ?? []))
+        let running = inventory.topics.filter { schemaRefusals[$0.name] == nil && !$0.has(.lostStart) }
+        link.copy(running.compactMap(\.mirrored) + (schemas?.registry ?? []))
+    }
+
+    /// - Parameter starts: older than the last copy of the positions, which an application commits before it deletes.
+    private func trim(_ inventory: MirrorInventory, upTo starts: [TopicPartition: Int64]) throws {
+        let limits = starts.merging(positions?.deletionLimits ?? [:], uniquingKeysWith: min)
+        try topics.trim(inventory, limits: limits, losses)
+    }
+
+    private func storeFaults(of inventory: MirrorInventory) throws {
+        faults.update(from: link.copier.copies)
+        try schemas?.noteDifferences(in: inventory, faults)
+        for topic in inventory.topics where topic.isMirror && topic.hasSameSourceCluster {
+            let id = topic.target!.id
+            faults.set(MirrorFault(.replaced), isPresent: topic.source == nil || topic.isRecreated, in: id)
+            faults.set(MirrorFault(.schemaConflict), isPresent: schemaRefusals[topic.name] != nil, in: id)
+            guard topic.state == .mirroring else { continue }
+            for fault in FaultDescription.all(faults.faults(of: id), of: topic.name) where fault.kind.isLoss {
+                report.problem(fault.message)
+            }
+        }
+        try faults.flush()
+    }
+
+    /// A group that has moved to the target has its own positions there.
+    private func noteWrongPositions(_ groups: [MirrorGroups.Group], _ queues: [MirrorQueues.Queue]) {
+        let places =
+            groups.filter { !$0.wasJoinedOnTarget }.flatMap {
+                $0.problem == nil ? $0.aheadOnTarget : Array($0.offsets.keys)
+            } + queues.filter { $0.problem != nil }.flatMap(\.starts.keys)
+        let (wrong, ends) = (Set(places.map(\.topic)), link.copiedEnds)
+        for topic in link.topics where ends[TopicPartition(topic: topic.name, partition: 0)] != nil {
+            faults.set(MirrorFault(.wrongPosition), isPresent: wrong.contains(topic.name), in: topic.targetID)
+        }
     }
 
     private func copyGroups(isFinal: Bool) throws {
-        guard let groups else { return }
-        let copied = try groups.copy(upTo: link.copiedEnds, isFinal: isFinal)
-        groupCount = copied.count
+        guard let positions else { return }
+        let (copied, queues) = try positions.copy(upTo: link.copiedEnds, isFinal: isFinal)
+        groupCount = copied.count + queues.count
+        noteWrongPositions(copied, queues)
+        if let delay = positions.delay {
+            if delay.isStuck {
+                report.problem(delay.message)
+            } else if isFinal {
+                report.warnOnce(delay.message)
+            }
+        }
         for group in copied {
             if let problem = group.problem { report.problem("group \(group.name): \(problem)") }
         }
-        let queues = try MirrorQueues(link, groups: groups).copy(upTo: link.copiedEnds)
-        groupCount += queues.count
         for queue in queues {
             if let problem = queue.problem { report.notCopied("share group \(queue.name): \(problem)") }
         }
@@ -154,10 +221,14 @@ extension MirrorLink {
     /// Of the partitions whose position the source has confirmed.
     var copiedEnds: [TopicPartition: Int64] {
         var ends: [TopicPartition: Int64] = [:]
-        for copy in copier.copies where copy.source != nil && !copy.hasDiverged {
+        for copy in copier.copies where copy.source != nil && !copy.hasLostEnd {
             ends[copy.place] = copy.copiedEnd
         }
         return ends
+    }
+
+    var sourceStarts: [TopicPartition: Int64] {
+        Dictionary(copier.copies.map { ($0.place, $0.source?.start ?? 0) }, uniquingKeysWith: min)
     }
 
     /// Waits until each partition has what the source had at the start, or has been failing for the request timeout.

@@ -27,7 +27,7 @@ struct MirrorStatus: ParsableCommand {
     @Flag(help: "Show one row per partition.") var partitions: Bool = false
     @Flag(help: "Print one line of JSON per row.") var json: Bool = false
 
-    @Flag(help: "Exit 1 if a topic is refused, or the source got records after its promotion.")
+    @Flag(help: "Exit 1 if a topic is refused or stopped, or the source got records after its promotion.")
     var check: Bool = false
 
     func validate() throws {
@@ -41,13 +41,19 @@ struct MirrorStatus: ParsableCommand {
                 on: try SocketMirrorHost(source: source, target: connection),
                 timeoutMs: connection.requestTimeout)
             try link.connect()
-            let inventory = try MirrorInventory(link, selecting: NameFilter(included: topics, excluded: []))
+            let report = MirrorReport(link)
+            // It is never flushed, so the target does not change.
+            let faults = MirrorFaultStore(link, report: report)
+            var inventory = try MirrorInventory(link, selecting: NameFilter(included: topics, excluded: []))
+            try report.tolerating("the source was not checked for lost records") {
+                try SourceLossCheck(link, store: faults).review(&inventory)
+            }
             let isHealthy = try Self.show(inventory, link, byPartition: partitions, asJSON: json)
             if check, !isHealthy { throw ExitCode.failure }
         }
     }
 
-    /// - Returns: false if a topic is refused or has late writes.
+    /// - Returns: false if a topic is refused or stopped, or has late writes.
     static func show(_ inventory: MirrorInventory, _ link: MirrorLink, byPartition: Bool, asJSON: Bool) throws
         -> Bool
     {
@@ -68,6 +74,7 @@ struct MirrorStatus: ParsableCommand {
         ]
         for topic in inventory.topics {
             let (from, to) = (topic.places(in: topic.source), topic.places(in: topic.target))
+            let state = topic.isStopped ? "stopped" : topic.state.word
             let all = from.isEmpty || topic.state == .promoted && to.count > from.count ? to : from
             for shown in byPartition ? all.map({ [$0] }) : [all] {
                 let found = shown.compactMap { late[$0] }
@@ -77,9 +84,13 @@ struct MirrorStatus: ParsableCommand {
                 }
                 // One partition that could not be compared makes a total of 0 unknown.
                 if found.contains(where: { $0.lag == nil }) { lags.removeAll { $0 == 0 } }
+                let faults = topic.faults.filter {
+                    !byPartition || $0.partition ?? shown[0].partition == shown[0].partition
+                }
                 let problem =
                     topic.refusal
                     ?? (found.filter { $0.missingFrom != nil } + found).compactMap(\.message).first
+                    ?? FaultDescription.all(faults, of: topic.name).first?.message
                 var numbers: [(String, Int64?)] =
                     byPartition
                     ? [
@@ -88,22 +99,25 @@ struct MirrorStatus: ParsableCommand {
                     ]
                     : [("partitions", Int64(shown.count))]
                 numbers.append(("lag", lags.isEmpty ? nil : lags.reduce(0, +)))
-                rows.append([topic.name, topic.state.word] + numbers.map { $0.1.map(String.init) ?? "-" })
+                rows.append([topic.name, state] + numbers.map { $0.1.map(String.init) ?? "-" })
                 guard asJSON else { continue }
                 let fields: [(String, JSON)] = [
-                    ("topic", .string(topic.name)), ("state", .string(topic.state.word)),
+                    ("topic", .string(topic.name)), ("state", .string(state)),
                 ]
-                print(
-                    JSON.object(
-                        fields + numbers.map { ($0.0, $0.1.map(JSON.int) ?? .null) } + [
-                            ("problem", problem.map(JSON.string) ?? .null)
-                        ]))
+                var details: [(String, JSON)] = [("problem", problem.map(JSON.string) ?? .null)]
+                if !faults.isEmpty {
+                    details.append(("faults", .array(faults.map(\.description).sorted().map(JSON.string))))
+                }
+                print(JSON.object(fields + numbers.map { ($0.0, $0.1.map(JSON.int) ?? .null) } + details))
             }
         }
         let refusals = inventory.topics.compactMap(\.refusal)
         if !asJSON {
             if rows.count > 1 { printTable(rows) } else { complain("no mirrored topics") }
             for refusal in refusals { complain("warning: \(refusal)") }
+            for fault in inventory.topics.flatMap(\.faultDescriptions) {
+                complain("warning: \(fault.message)")
+            }
         }
         for finding in findings {
             guard let message = finding.message else { continue }
@@ -113,6 +127,7 @@ struct MirrorStatus: ParsableCommand {
                 complain("warning: \(message)")
             }
         }
-        return refusals.isEmpty && findings.allSatisfy { $0.missingFrom == nil }
+        return refusals.isEmpty && !inventory.topics.contains(where: \.isStopped)
+            && findings.allSatisfy { $0.missingFrom == nil }
     }
 }

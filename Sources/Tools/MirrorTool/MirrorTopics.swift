@@ -20,6 +20,8 @@ final class MirrorTopics {
     /// What the target's topics inherit from its brokers.
     private var defaults: [String: String] = [:]
     private var trimmed: [TopicID: [Int32: Int64]] = [:]
+    /// The topics with a config that the target does not accept.
+    private var incomplete: Set<String> = []
 
     /// These name the source's brokers, or describe its storage or its registry.
     private static let localPrefixes: [String] = [
@@ -164,8 +166,10 @@ final class MirrorTopics {
     }
 
     func updateConfigs(of topics: [Topic]) throws {
-        for topic in topics where topic.state == .mirroring {
+        for topic in topics where topic.state == .mirroring && !topic.has(.lostStart) {
             let (set, delete) = try configChanges(of: topic)
+            target.link.faults?.set(
+                MirrorFault(.missingConfig), isPresent: incomplete.contains(topic.name), in: topic.target!.id)
             if set.isEmpty, delete.isEmpty { continue }
             let request = AdminRequests.alterTopicConfigs(topic.name, set: set, delete: delete)
             for result in try target.call(request).responses where result.errorCode != 0 {
@@ -182,6 +186,7 @@ final class MirrorTopics {
 
     private func wantedConfigs(of topic: Topic) -> [String: String] {
         var wanted: [String: String] = [:]
+        incomplete.remove(topic.name)
         for (name, config) in topic.sourceConfigs where isCopied(name) {
             guard config.isOverride || Self.inheritedConfigs.contains(name) && config.value != defaults[name]
             else { continue }
@@ -196,6 +201,7 @@ final class MirrorTopics {
                 try ConfigCatalogue.topic.validate(name, value)
                 wanted[name] = value
             } catch {
+                incomplete.insert(topic.name)
                 report.notCopied("the topic config \(name)=\(config.value) is not copied: \(error.message)")
             }
         }
@@ -209,18 +215,23 @@ final class MirrorTopics {
 
     // MARK: - Log start offsets
 
-    /// Deletes the records that the source has deleted.
-    func trim(_ inventory: MirrorInventory) throws {
+    /// Deletes the records that the source has deleted, and none that it has lost.
+    /// - Parameter limits: the records from these offsets on stay.
+    func trim(_ inventory: MirrorInventory, limits: [TopicPartition: Int64], _ losses: SourceLossCheck) throws
+    {
         let deletable = Set(inventory.mirrored.map(\.targetID))
         trimmed = trimmed.filter { deletable.contains($0.key) }
         var due: [TopicPartition: (id: TopicID, offset: Int64)] = [:]
         for copy in target.link.copier.copies
-        where deletable.contains(copy.topic.targetID) && !copy.hasDiverged {
-            let offset = min(copy.source?.start ?? 0, copy.copiedEnd ?? 0)
+        where deletable.contains(copy.topic.targetID) && !copy.hasLostEnd {
+            let offset = min(copy.source?.start ?? 0, copy.copiedEnd ?? 0, limits[copy.place] ?? .max)
             if offset > trimmed[copy.topic.targetID]?[copy.place.partition] ?? 0 {
                 due[copy.place] = (copy.topic.targetID, offset)
             }
         }
+        if due.isEmpty { return }
+        let confirmed = try losses.confirmDeletions(in: due.keys.sorted(), inventory)
+        due = due.filter { confirmed.contains($0.key) }
         if due.isEmpty { return }
         try target.retrying {
             for (leader, places) in try target.byLeader(due.keys.sorted(), target.metadata()) {

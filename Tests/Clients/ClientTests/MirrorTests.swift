@@ -9,10 +9,10 @@ import Vocabulary
 struct MirrorTests {
     private let start = Instant(nanoseconds: 0)
 
-    private func copy(tombstoneRetentionMs: Int64? = nil) -> PartitionCopy {
+    private func copy(tombstoneRetentionMs: Int64? = nil, hasLostEnd: Bool = false) -> PartitionCopy {
         let topic = MirroredTopic(
             name: "t", sourceID: .zero, targetID: .zero, partitionCount: 1,
-            tombstoneRetentionMs: tombstoneRetentionMs)
+            tombstoneRetentionMs: tombstoneRetentionMs, lostEnds: hasLostEnd ? [0] : [])
         return PartitionCopy(topic, partition: 0)
     }
 
@@ -140,6 +140,64 @@ struct MirrorTests {
         copy.found(targetTail: response([0], end: 5), at: start)
         for offset in source where !copy.hasDiverged { fetch(response([offset], end: 6), into: &copy) }
         #expect(copy.hasDiverged == differs && copy.runs.count == (source == [0, 5] ? 1 : 0))
+    }
+
+    private func resume(_ copy: inout PartitionCopy) {
+        copy.found(targetEnd: 5)
+        copy.found(targetTail: response([4], end: 5), at: start)
+    }
+
+    @Test(arguments: [(Int64(1000), false), (6000, true)])
+    func `a source that has ended early for long may not skip the copy's last record`(ms: Int64, isLost: Bool)
+    {
+        var copy = copy()
+        for time in [start, start.adding(milliseconds: ms)] {
+            resume(&copy)
+            copy.found(sourceStart: 0, at: time)
+        }
+        #expect(copy.hasLostEnd == isLost && !copy.isConfirmed)
+        resume(&copy)
+        copy.found(sourceStart: 9, at: start)
+        #expect(copy.hasDiverged == isLost)
+    }
+
+    @Test(arguments: [([Int64(4), 5], false), ([5], true)])
+    func `a stored loss ends only when the source has the copy's last record`(source: [Int64], remains: Bool)
+    {
+        var copy = copy(tombstoneRetentionMs: 5000, hasLostEnd: true)
+        resume(&copy)
+        fetch(response(source, end: 6), into: &copy)
+        #expect(copy.hasLostEnd == remains && copy.runs.isEmpty == remains)
+    }
+
+    @Test func `a loss that was found elsewhere makes a running copy compare again`() {
+        var running = copy()
+        resume(&running)
+        fetch(response([4], end: 5), into: &running)
+        #expect(running.isConfirmed)
+        running.update(copy(hasLostEnd: true).topic)
+        #expect(running.hasLostEnd && running.step == .targetEnd)
+    }
+
+    @Test func `skipped records and missed tombstones are damage to store`() {
+        var (skipping, compacted) = (copy(), copy(tombstoneRetentionMs: 5000))
+        resume(&skipping)
+        for _ in 0..<2 { skipping.found(sourceStart: 9, at: start) }
+        resume(&compacted)
+        fetch(response([7], end: 8), into: &compacted, clock: 9000)
+        #expect(skipping.unstoredDamage == [.skipped])
+        #expect(compacted.unstoredDamage == [.missedTombstones, .unverified])
+    }
+
+    @Test func `stored faults keep their names, and unknown ones are ignored`() {
+        #expect(
+            MirrorFault.Kind.allCases.map(\.rawValue) == [
+                "source-lost-start", "source-lost-end", "source-replaced", "blocked", "schema-conflict",
+                "missing-config", "diverged-subject", "wrong-position", "missed-tombstones", "skipped",
+                "missing-schemas", "unverified",
+            ])
+        #expect(MirrorFault("skipped:3") == MirrorFault(.skipped, partition: 3))
+        #expect(["future", "skipped:", "skipped:x", "skipped:1:2", ""].compactMap { MirrorFault($0) } == [])
     }
 
     @Test func `an offset never passes the copy, and only the mirror's own commit moves back`() {

@@ -269,6 +269,8 @@ def test_promotion_reports_what_a_consumer_would_miss(pair):
     assert bounds(target, "axb") == (5, 5)
 
     source.commit("g", "a.b", 1)
+    mirror(source, target, "--once")
+    assert "topic a.b: a group's position cannot be copied, or is later" in target.tool("mirror", "status")
     target.tool("topic", "trim", "a.b", "--before", 2, "--yes")
     output = mirror(source, target, *PROMOTE, "a.b", code=1)
     assert "offsets 0 to 1 were deleted only on the target" in output and "group g has a later offset" in output

@@ -315,10 +315,12 @@ def test_a_forced_promotion_copies_the_records_of_a_taken_id(site):
     ours.register("own", SWAPPED)
     write_order(source, theirs, "shop.Order")
     mirror(source, target, "--topic", "orders", "--once", code=1)
+    assert "the copy has stopped at an error" in target.tool("mirror", "status")
     mirror(source, target, *PROMOTE, "--force", "--dry-run")
     assert bounds(target, "orders") == (0, 0)
     assert "belongs to another schema" in mirror(source, target, *PROMOTE, "--force")
     assert bounds(target, "orders") == (0, 1)
+    assert json.loads(target.tool("mirror", "status", "--json"))["faults"] == ["missing-schemas"]
 
 
 def test_a_promotion_names_the_subjects_that_changed_after_their_copy(site):
@@ -328,6 +330,8 @@ def test_a_promotion_names_the_subjects_that_changed_after_their_copy(site):
     theirs.register("orders-key", '"int"')
     mirror(source, target, "--exclude-topic", "_schemas", "--once")
     theirs.call("DELETE", "subjects/orders-value/versions/2")
+    mirror(source, target, "--exclude-topic", "_schemas", "--once")
+    assert "topic orders: one of its subjects has other versions" in target.tool("mirror", "status")
     output = mirror(source, target, *PROMOTE)
     assert "[1] on the source, but [1, 2] on the target" in output and "orders-key" not in output
 

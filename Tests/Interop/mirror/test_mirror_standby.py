@@ -1,0 +1,261 @@
+"""A standby keeps what its source loses, has no position ahead of its results, and stores its faults."""
+
+import json
+import re
+import shutil
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from Support.broker import eventually, needletail
+from Support.clients.librdkafka import Producer
+from Support.clients.registry import send
+from Support.features.mirroring import AUTHORIZED, RunningMirror, bounds, mirror, rows, transactional_producer
+from Support.features.tiering import LATEST, TIERED, numbered, offset, properties, wait_evicted, wait_restore_point
+from Support.releases.stored_data import ARCHIVES
+
+QUIET = ("--quiet-for", "2s")
+KEPT = {"retention.ms": "-1"}
+LOST_START = "the source lacks its oldest records"
+
+
+@pytest.fixture
+def bucket(tmp_path):
+    return tmp_path / "bucket"
+
+
+@pytest.fixture
+def pair(new_cluster, bucket):
+    """A source with tiered storage, and its standby."""
+    return new_cluster(1, properties(f"file://{bucket}")).start(), new_cluster(1).start()
+
+
+def status(standby):
+    """By topic, without the source."""
+    return {row["topic"]: row for row in map(json.loads, standby.tool("mirror", "status", "--json").splitlines())}
+
+
+def rebuild(cluster):
+    """Replaces the disks. The cluster id and the addresses stay."""
+    cluster.crash()
+    (server,) = cluster.servers
+    (name,) = re.findall(r"cluster\.id=(\S+)", Path(server.log_dirs[0], "meta.properties").read_text())
+    shutil.rmtree(server.log_dirs[0])
+    done = needletail("format", server.write_properties(), f"--cluster-id={name}")
+    assert done.returncode == 0, done.stderr
+    cluster.start()
+
+
+def trim(cluster, topic, before):
+    cluster.tool("topic", "trim", topic, "--before", before, "--yes")
+
+
+def copy_back(source, standby, topic):
+    """The last steps of the procedure in the manual."""
+    mirror(standby, source, "--topic", topic, "--no-acls", "--once")
+    mirror(standby, source, "promote", topic, "--no-acls", *QUIET)
+    mirror(source, standby, "demote", topic)
+
+
+def test_a_topic_that_a_restore_returns_empty_is_kept_and_copied_back(pair, bucket, tmp_path):
+    source, standby = pair
+    for topic, config in {"plain": KEPT, "tiered": TIERED | KEPT}.items():
+        source.create(topic, config=config)
+        source.write(topic, {0: numbered(30)})
+    source.commit("g", "plain", 7)
+    with RunningMirror(source, standby, tmp_path) as running:
+        running.wait_for(copiedRecords=60, groups=1)
+        wait_restore_point(source)
+        rebuild(source)
+        source.tool("cluster", "restore", "--from", f"file://{bucket}")
+        running.wait_for_error(f"topic plain (partition 0): {LOST_START}")
+        assert "To copy them back" in running.errors
+        source.write("plain", {0: [b"after"]})
+        trim(source, "tiered", 10)
+        eventually(lambda: bounds(standby, "tiered") == (10, 30), 30, what="the deletion in the other topic")
+    assert LOST_START in mirror(source, standby, "--once", code=1)
+    assert LOST_START in mirror(source, standby, "status", "--check", code=1)
+    assert [row["state"] for row in status(standby).values()] == ["stopped", "mirroring"]
+    assert standby.values("plain") == {0: numbered(30)}
+
+    assert LOST_START in mirror(source, standby, "promote", "plain", "--force", *QUIET)
+    mirror(standby, source, "demote", "plain", "--truncate", "--quiet-for", "100ms")
+    source.tool("topic", "delete", "plain")
+    copy_back(source, standby, "plain")
+    source.write("plain", {0: [b"new"]})
+    mirror(source, standby, "--once")
+    assert source.values("plain") == standby.values("plain") == {0: [*numbered(30), b"after", b"new"]}
+    assert source.committed("g", "plain") == 7 and status(standby)["plain"]["problem"] is None
+
+
+def test_records_after_the_restore_point_outlive_their_offsets_and_are_copied_back(pair, bucket, tmp_path):
+    source, standby = pair
+    for topic in "t", "outrun":
+        source.create(topic, config=TIERED | KEPT if topic == "outrun" else KEPT)
+        source.write(topic, {0: numbered(5)})
+    wait_restore_point(source)
+    source.stop()
+    shutil.copytree(bucket, tmp_path / "backup")
+    source.start()
+    for topic in "t", "outrun":
+        source.write(topic, {0: [b"only on the standby"] * 2})
+    mirror(source, standby, "--once")
+    rebuild(source)
+    source.tool("cluster", "restore", "--from", f"file://{tmp_path}/backup")
+    source.write("t", {0: [b"only on the source"]})
+    assert "lost records at the end" in mirror(source, standby, "--once", "--request-timeout", 2000, code=1)
+
+    # No later process can compare these logs.
+    source.write("outrun", {0: numbered(10)})
+    trim(source, "outrun", 12)
+    assert "has since removed their offsets" in mirror(source, standby, "--once", "--topic", "outrun", code=1)
+    assert bounds(standby, "outrun") == (0, 7) and status(standby)["outrun"]["faults"] == ["source-lost-end:0"]
+
+    mirror(source, standby, "promote", "t", "--force", "--request-timeout", 2000, *QUIET)
+    assert "t-0: offsets 5 to 5" in mirror(standby, source, "demote", "t", "--truncate", "--quiet-for", "100ms")
+    standby.tool("log", "replay", *source.servers[0].directory.glob("**/t-0*-truncated"), "--from-offset", 0)
+    source.tool("topic", "delete", "t")
+    copy_back(source, standby, "t")
+    assert source.values("t") == {0: [*numbered(5), *[b"only on the standby"] * 2, b"only on the source"]}
+
+
+def cluster_at_an_old_level(new_cluster):
+    with tarfile.open(ARCHIVES / "level7-cluster-stopped.tar.xz") as tar:
+        cluster = new_cluster(json.load(tar.extractfile("manifest.json"))["brokers"], AUTHORIZED)
+        tar.extractall(cluster.directory)
+    cluster.formatted = True
+    cluster.start().wait_in_sync()
+    return cluster
+
+
+@pytest.mark.parametrize("is_old", [False, True])
+def test_records_that_a_reset_of_the_bucket_gives_up_stay_until_they_are_trimmed(
+    closed_recorded_ports, new_cluster, bucket, is_old
+):
+    source = new_cluster(1, properties(f"file://{bucket}")).start()
+    standby = cluster_at_an_old_level(new_cluster) if is_old else new_cluster(1).start()
+    source.create("t", config=TIERED | KEPT)
+    source.write("t", {0: numbered(30)})
+    wait_evicted(source, "t")
+    assert ("does not store" in mirror(source, standby, "--once")) == is_old
+    bucket.rename(bucket.with_name("lost"))
+    source.tool("cluster", "reset-bucket", "--yes")
+    source.write("t", {0: [b"after"]})
+    assert bounds(source, "t") == (30, 31) and LOST_START in mirror(source, standby, "status")
+    for _ in range(2):
+        assert LOST_START in mirror(source, standby, "--once", code=1) and bounds(standby, "t") == (0, 30)
+
+    trim(standby, "t", "end")
+    mirror(source, standby, "--once")
+    assert rows(standby, "t") == rows(source, "t") and status(standby)["t"]["state"] == "mirroring"
+
+
+def test_expired_records_are_no_loss(new_cluster, bucket):
+    source = new_cluster(1, properties(f"file://{bucket}") | {"log.retention.check.interval.ms": 3_600_000}).start()
+    standby = new_cluster(1).start()
+    source.create("t", config=KEPT)
+    producer = Producer(source.client_config())
+    producer.produce("t", b"old", timestamp=1000)
+    assert producer.flush(30) == 0
+    source.write("t", {0: [b"new"]})
+    source.tool("topic", "alter", "t", "--config", "retention.ms=3600000")
+    mirror(source, standby, "--once")
+    assert bounds(standby, "t") == (0, 2)
+    # This begins a new generation, so the mirror compares the logs before it follows the deletion.
+    source.tool("topic", "alter", "t", "--config", "remote.storage.enable=true")
+    trim(source, "t", 1)
+    mirror(source, standby, "--once")
+    assert standby.values("t") == {0: [b"new"]}
+
+
+def test_positions_and_the_deletion_of_input_wait_for_the_results(new_cluster, tmp_path):
+    source, standby = (new_cluster(1).start() for _ in range(2))
+    source.tool("queue", "create", "in", "--group", "w", "-p", 1)
+    source.create("out")
+    source.write("in", {0: numbered(5)})
+
+    def process(count):
+        done = needletail(
+            "queue", "work", "in", "--group", "w", "-b", source.servers[0].bootstrap, "-c", count, "--", "cat"
+        )
+        assert done.returncode == 0, done.stderr
+
+    def positions():
+        (queue,) = json.loads(standby.tool("queue", "describe", "w", "--json"))["partitions"]
+        return standby.committed("g", "in"), queue["start"]
+
+    process(1)
+    source.commit("g", "in", 1)
+    mirror(source, standby, "--once")
+    assert positions() == (1, 1)
+
+    # An open transaction keeps the copy from reaching the results after it.
+    blocker = transactional_producer(source, "blocker")
+    blocker.begin_transaction()
+    assert send(blocker, "out", [b"undecided"]) == [None]
+    source.write("out", {0: [b"result"]})
+    process(3)
+    source.commit("g", "in", 4)
+    source.commit("new", "in", 4)
+    trim(source, "in", 4)
+    for selection in [], ["--topic", "in"]:
+        assert "because out-0 lacks records" in mirror(source, standby, "--once", *selection)
+        assert positions() == (1, 1) and standby.committed("new", "in") == 0 and bounds(standby, "in") == (0, 5)
+
+    with RunningMirror(source, standby, tmp_path) as running:
+        running.wait_for(groups=3)
+        assert positions() == (1, 1)
+        blocker.abort_transaction(30)
+        eventually(lambda: positions() == (4, 4) and bounds(standby, "in") == (4, 5), 30, what="the positions")
+        assert standby.values("out") == {0: [b"result"]} and running.errors == ""
+
+
+def test_damage_is_shown_without_the_process_that_found_it(new_cluster):
+    source, standby = new_cluster(1, {"log.cleaner.backoff.ms": 50}).start(), new_cluster(1).start()
+    compacted = {"cleanup.policy": "compact", "max.compaction.lag.ms": "100", "delete.retention.ms": "1"}
+    for topic, config in {"keyed": compacted, "outrun": {}, "recreated": {}}.items():
+        source.create(topic, config=config)
+        send(Producer(source.client_config()), topic, [b"first"], key=b"k")
+    mirror(source, standby, "--once")
+
+    producer = Producer(source.client_config())
+    send(producer, "keyed", [None], key=b"k")
+    eventually(
+        lambda: send(producer, "keyed", [b"v"], key=b"other") and rows(source, "keyed")[0][0][2] != b"k", 30, every=0.3
+    )
+    source.write("outrun", {0: numbered(3)})
+    trim(source, "outrun", 3)
+    source.tool("topic", "delete", "recreated")
+    mirror(source, standby, "--once", code=1)
+    source.crash()
+
+    expected = {"keyed": ["missed-tombstones:0", "unverified:0"], "outrun": ["skipped:0"]}
+    assert {topic: row["faults"] for topic, row in status(standby).items()} == expected | {
+        "recreated": ["source-replaced"]
+    }
+    for command in ["status"], ["promote", "--all", "--force"]:
+        output = standby.tool("mirror", *command)
+        assert "warning: topic keyed (partition 0): the source may have removed tombstones" in output
+        assert "warning: topic outrun (partition 0): the source removed records before they were copied" in output
+    assert {topic: row["faults"] for topic, row in status(standby).items() if row["problem"]} == expected
+    standby.tool("config", "unset", "--topic", "outrun", "mirror.faults")
+    assert status(standby)["outrun"]["problem"] is None
+
+
+def test_a_demotion_that_truncates_needs_delete(new_cluster):
+    cluster = new_cluster(
+        1, {"authorizer.class.name": AUTHORIZED["authorizer.class.name"], "allow.everyone.if.no.acl.found": "true"}
+    )
+    cluster.start().create("t")
+    for values in numbered(2), numbered(3):
+        cluster.write("t", {0: values})
+    # Without any ACL, the cluster would allow everyone to delete.
+    cluster.tool("acl", "add", "--user", "ANONYMOUS", "--cluster", "--operation", "alter")
+    grant = ["acl", "add", "--user", "ANONYMOUS", "--topic", "t", "--operation"]
+    cluster.tool(*grant, "alter-configs", "--operation", "read")
+    demote = ["config", "set", "--topic", "t", "mirror.source=other/", "mirror.demotion=0:2:1"]
+    assert "TOPIC_AUTHORIZATION_FAILED" in cluster.tool(*demote, code=1) and bounds(cluster, "t") == (0, 5)
+    cluster.tool(*grant, "delete")
+    cluster.tool(*demote)
+    eventually(lambda: offset(cluster, "t", LATEST) == 2, what="the truncation")
