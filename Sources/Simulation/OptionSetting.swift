@@ -154,6 +154,9 @@ package struct OptionSetting {
         all["tailIntervals"] = number(\.store.sizes.tailIntervals, min: 1)
         all["pointRetentionMs"] = number(\.store.pointRetentionMs, min: 0)
         all["restoresEarlierPoint"] = plain(\.tiering.restoresEarlierPoint)
+        all["standby"] = { options, text in
+            StandbyIncident.Kind(rawValue: text).map { options.tiering.standby = $0 }
+        }
         all["endsDrill"] = plain(\.tiering.endsDrill)
         all["losesObject"] = plain(\.tiering.losesObject)
         all["coldFetchBytes"] = number(\.tiering.coldFetchBytes)

@@ -14,8 +14,6 @@ final class MirrorCommands {
     private let scanner: LogScanner
     /// The errors and warnings of the last command.
     private var messages: [String] = []
-    /// The partitions whose copy was reported to lack tombstones.
-    private var warned: Set<TopicPartition> = []
     private var demoted: Set<String> = []
     /// What the commands have advised to add.
     private var extraOptions: [String] = []
@@ -140,9 +138,6 @@ final class MirrorCommands {
         let isSuccess = host.run(arguments + (arguments[0] == "demote" ? [] : extraOptions))
         messages = host.messages
         if wasReported("needs metadata.version", "--no-acls") { extraOptions.append("--no-acls") }
-        for log in logs where wasReported("\(log.id):", "may have removed tombstones") {
-            warned.insert(log.id)
-        }
         return isSuccess
     }
 
@@ -170,18 +165,20 @@ final class MirrorCommands {
             source.run(until: target.world.now)
             world.check("the promoted \(log.id)") { () throws(Violation) in
                 try PromotedCopy(copy, of: log, momentMs: momentMs).check(
-                    mayLackTombstones: warned.contains(log.id))
+                    mayLackTombstones: wasReported("topic \(log.topicName) ", "may have removed tombstones"))
             }
         }
         return isSuccess
     }
 
-    /// Advice to delete a copy is followed only where the source can have re-created the topic, or moved its log start
-    /// back. Any other is a false alarm.
+    /// Advice to delete a copy is followed only where the source can have re-created the topic, moved its log start
+    /// back, or removed records around a change of its bucket. Any other is a false alarm.
     private func followRemedies() {
         for log in logs {
             if log.spec.isRecreated && wasReported(log.topicName, "delete")
                 || log.loss.isPossible && wasReported("\(log.id):", "deleted only on the target")
+                || log.loss.isPossible && (log.spec.isTiered || log.spec.switchesTiering)
+                    && wasReported("topic \(log.topicName) ", "lacks its oldest records")
             {
                 deleteCopy(of: log.topicName)
             }
@@ -197,6 +194,5 @@ final class MirrorCommands {
             return target.nodes.allSatisfy { $0.isUp && $0.topology?.image.topicIDs[name] == nil }
                 ? nil : target.standing
         }
-        warned = warned.filter { $0.topic != name }
     }
 }

@@ -9,14 +9,34 @@ final class SimulatedMirrorHost: MirrorHost {
     private let source: SimulatedTransport
     private let target: SimulatedTransport
     private let world: World
+    private var script: [(delayMs: Int64, action: () -> Void)] = []
+    private var lastActionAt: Instant
 
     init(from source: Cluster, to target: Cluster, diesAt: Instant) {
         self.source = SimulatedTransport(
             to: source, clientCount: 2, acceptsStaleMetadata: false, diesAt: diesAt)
         self.target = SimulatedTransport(
             to: target, clientCount: 2, acceptsStaleMetadata: false, diesAt: diesAt)
-        world = source.world
+        (world, lastActionAt) = (source.world, target.world.now)
         self.target.other = self.source
+        self.target.willTurn = { [unowned self] in runDueAction() }
+    }
+
+    /// Runs `action` that long after the previous one has ended. It may run the clusters, and the process is paused meanwhile.
+    func after(ms delay: Int64, _ action: @escaping () -> Void) { script.append((delay, action)) }
+
+    func kill() { for transport in [source, target] { transport.kill() } }
+
+    func moveSource(to cluster: Cluster) { source.move(to: cluster) }
+
+    private func runDueAction() {
+        guard let next = script.first, target.currentTime >= lastActionAt.adding(milliseconds: next.delayMs)
+        else {
+            return
+        }
+        script.removeFirst()
+        next.action()
+        lastActionAt = target.currentTime
     }
 
     /// - Returns: whether the exit code is 0.

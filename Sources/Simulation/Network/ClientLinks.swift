@@ -41,6 +41,8 @@ final class ClientLinks {
         return settings
     }
 
+    var all: [(machine: Int, id: LinkID)] { links.sorted { $0.key < $1.key }.map { ($1.machine, $1.id) } }
+
     func closeAll() { for socket in exchange(&links, with: [:]).keys.sorted() { network.close(socket) } }
 
     func perform(_ effects: [LinkEffect], of machine: Int) {

@@ -10,9 +10,10 @@ final class SimulatedTransport: AdminTransport {
     let isResolving: Bool = false
     /// The command's transport to another cluster, whose events end a turn too.
     var other: SimulatedTransport?
-    private unowned let cluster: Cluster
-    private let diesAt: Instant
-    private let links: ClientLinks
+    var willTurn: (() -> Void)?
+    private unowned var cluster: Cluster
+    private var diesAt: Instant
+    private var links: ClientLinks
     private var notices: [NetworkNotice] = []
 
     /// Must end with `close`.
@@ -27,6 +28,17 @@ final class SimulatedTransport: AdminTransport {
     func close() {
         cluster.commandTransport = nil
         links.closeAll()
+    }
+
+    func kill() { diesAt = currentTime }
+
+    /// Another cluster has taken over the addresses, and every connection breaks.
+    func move(to new: Cluster) {
+        let broken = links.all
+        close()
+        (cluster, links, notices) = (new, ClientLinks(of: Self.host, in: new), [])
+        new.commandTransport = self
+        for (index, link) in broken { step(index, .closed(link, reason: "connection reset")) }
     }
 
     func take(_ notice: NetworkNotice) { notices.append(notice) }
@@ -48,6 +60,7 @@ final class SimulatedTransport: AdminTransport {
     }
 
     func turn(until limit: Instant) {
+        willTurn?()
         let next = max(min(limit, links.wakeAt, diesAt), Instant(nanoseconds: currentTime.nanoseconds + 1000))
         cluster.run(until: next) { !notices.isEmpty || other?.notices.isEmpty == false }
         for notice in exchange(&notices, with: []) {

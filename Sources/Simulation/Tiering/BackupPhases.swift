@@ -30,6 +30,9 @@ final class BackupPhases {
         // A recovered cluster continues under a new history.
         if cluster.newestImage?.remote.sources.isEmpty == false { cluster.takeOverSources() }
         cluster.awaitRestorePoint()
+        if let kind = options.standby {
+            return phase(.standby) { StandbyIncident(kind, steps, topics: topics, store: store).run() }
+        }
         let cleanup = BucketCleanup(cluster: cluster, logs: topics.logs)
         cleanup.requireCollection()
         let incidents = BucketIncidents(steps, topics: topics, store: store)

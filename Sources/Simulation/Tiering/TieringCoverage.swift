@@ -4,5 +4,5 @@ package typealias TieringCoverage = Coverage<TieringEvent>
 package enum TieringEvent: CaseIterable, Sendable {
     case localRead, remoteRead, remoteAbort, storageError, timeLookUp, deletion
     case lastingOutage, uncleanElection, disaster, drill, trial, emptyBucket, movedObjects
-    case coldRead, lostObject, clone, leaseExpiry, tieringDefault
+    case coldRead, lostObject, clone, leaseExpiry, standby, tieringDefault
 }

@@ -22,6 +22,8 @@ struct TieringOptions: Sendable {
     var losesObject: Bool = false
     /// The fetch size of a read with empty caches, whose downloads are counted. 0: there is none.
     var coldFetchBytes: Int32 = 0
+    /// Replaces `restore`, and ends the run.
+    var standby: StandbyIncident.Kind?
 
     static func drawn(from chance: inout SeededGenerator) -> TieringOptions {
         TieringOptions(
