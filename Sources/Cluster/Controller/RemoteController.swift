@@ -18,13 +18,14 @@ struct RemoteController {
         case .trim(let key, let epoch, let start):
             let old = try log(key, ledIn: epoch)
             guard start > old.start else { return [] }
-            return erase(packsUpTo: image.remote.newestPack(of: key)) + [
+            return erase(image.remote.packs(of: key)) + [
                 .remote(.log(key, old.trimmed(to: start)))
             ]
         case .expire(let key, let epoch, let start):
             let old = try log(key, ledIn: epoch)
             return start > old.start ? [.remote(.log(key, old.trimmed(to: start)))] : []
-        case .commitPack(let offset, let uploads): return try commit(uploads, inPack: offset)
+        case .commitPack(let series, let offset, let uploads):
+            return try commit(uploads, in: PackRange(series: series, last: offset))
         case .restore(let history, let records, let isLast):
             return try RestoreController(controller: controller).restore(
                 records, from: history, isLast: isLast)
@@ -163,34 +164,36 @@ struct RemoteController {
         return next
     }
 
-    private func commit(_ uploads: [PackedUpload], inPack offset: Int64) throws(MetadataError)
+    private func commit(_ uploads: [PackedUpload], in pack: PackRange) throws(MetadataError)
         -> [MetadataRecord]
     {
         try image.require(.packedTails)
         // A pack that a restore point has passed over may be collected.
-        guard offset >= (image.remote.schedule.attempt ?? image.remote.schedule.newest)?.id ?? 0 else {
+        guard pack.last >= (image.remote.schedule.attempt ?? image.remote.schedule.newest)?.id ?? 0 else {
             throw MetadataError(.invalidUpdateVersion, "Another restore point has begun during the upload.")
         }
-        var (records, erased): ([MetadataRecord], Int64) = ([], -1)
+        var (records, erased): ([MetadataRecord], [PackRange]) = ([], [])
         for upload in uploads {
             guard let old = try? log(upload.key, ledIn: upload.epoch),
                 let next = try? commit(upload.state, after: upload.previous, to: old)
             else {
-                erased = offset
+                erased.append(pack)
                 continue
             }
-            if old.start > upload.state.start { erased = offset }
-            // The retention has changed, so it no longer ends together with the earlier packs.
-            if old.manifest?.packing?.series != next.manifest?.packing?.series {
-                erased = max(erased, image.remote.newestPack(of: upload.key))
+            if old.start > upload.state.start { erased.append(pack) }
+            // A later deletion would miss the packs of the former series.
+            if let former = image.remote.packs(of: upload.key), former.series != pack.series {
+                erased.append(former)
             }
             records.append(.remote(.log(upload.key, next)))
         }
-        return records.isEmpty ? [] : erase(packsUpTo: erased) + records
+        let ranges: [PackRange] = Set(erased).sorted { ($0.series, $0.last) < ($1.series, $1.last) }
+        return records.isEmpty ? [] : ranges.flatMap(erase) + records
     }
 
-    private func erase(packsUpTo offset: Int64) -> [MetadataRecord] {
-        offset > image.remote.erasedPack ? [.remote(.erasedPack(offset))] : []
+    private func erase(_ range: PackRange?) -> [MetadataRecord] {
+        guard let range, range.last > image.remote.erasedPacks[range.series] ?? -1 else { return [] }
+        return [.remote(.erasedPacks(range))]
     }
 
     @_optimize(none)

@@ -64,7 +64,8 @@ extension Cluster {
         let epochs: [LeaderEpoch] = withStaleMember ? [0, 5] : [0]
         try remote(
             .commitPack(
-                offset: offset, epochs.map { PackedUpload(key, epoch: $0, previous: previous, state: state) })
+                series: series, offset: offset,
+                epochs.map { PackedUpload(key, epoch: $0, previous: previous, state: state) })
         )
         #expect(image.remote[key] == state)
         return offset
@@ -98,19 +99,20 @@ struct RemoteControllerTests {
         try cluster.createTiered()
         var (key, pack) = try (cluster.key("t"), cluster.pack())
         try cluster.remote(.expire(key, 0, start: 2))
-        #expect(cluster.image.remote.erasedPack == -1 && cluster.image.remote[key]?.start == 2)
+        #expect(cluster.image.remote.erasedPacks.isEmpty && cluster.image.remote[key]?.start == 2)
         try cluster.remote(.trim(key, 0, start: 4))
-        #expect(cluster.image.remote.erasedPack == pack)
+        #expect(cluster.image.remote.erasedPacks[0] == pack)
         pack = try cluster.pack()
         try cluster.pack(series: 1000)
-        #expect(cluster.image.remote.erasedPack == pack)
+        #expect(cluster.image.remote.erasedPacks[0] == pack)
         pack = try cluster.pack(series: 1000, withStaleMember: true)
-        #expect(cluster.image.remote.erasedPack == pack)
+        #expect(cluster.image.remote.erasedPacks[1000] == pack)
         pack = try cluster.pack(series: 1000)
         var disabled = cluster
         disabled.append([.remote(.log(key, disabled.image.remote[key]?.withoutManifest))])
         try cluster.run(.deleteTopics([.name("t")]))
-        #expect(cluster.image.remote.erasedPack == pack && disabled.image.remote.erasedPack == pack)
+        #expect(
+            cluster.image.remote.erasedPacks[1000] == pack && disabled.image.remote.erasedPacks[1000] == pack)
     }
 
     @Test func `a default policy that would compact a tiered topic is not stored`() throws {

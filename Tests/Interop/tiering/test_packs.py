@@ -1,11 +1,14 @@
 """Quiet partitions, whose uploads share one object for each restore point."""
 
+import time
+
 import pytest
 
 from Support.broker import eventually
+from Support.clients.librdkafka import Producer
 from Support.cluster import metric
 from Support.features.backups import point_files, points
-from Support.features.tiering import PACKS, RETAINED, contents, holds, properties, wait_restore_point
+from Support.features.tiering import PACKS, RETAINED, contents, fetch, holds, properties, wait_restore_point
 
 PARTITIONS = 40
 BACKED_UP = {"remote.storage.enable": "true"}
@@ -96,6 +99,91 @@ def test_a_missing_pack_fails_the_verification_and_the_restore(start, bucket, tm
     assert oldest.name in cluster.tool("cluster", "restore", "--verify", code=1)
     restored = start(at=tmp_path / "restored")
     assert oldest.name in restored.tool("cluster", "restore", "--from", f"file://{bucket}", "--dry-run", code=1)
+
+
+def merge_tails(cluster, bucket):
+    cluster.tool("topic", "delete", "gone")
+    eventually(lambda: not contents(bucket, PACKS), 60, every=0.3)
+
+
+def test_a_trim_inside_a_merged_tail_erases_its_records(start, bucket):
+    cluster = start()
+    for topic in "t", "gone":
+        cluster.create(topic, [[1]] * PARTITIONS, BACKED_UP)
+    for number in range(2):
+        write_round(cluster, number, ("t", "gone"))
+    merge_tails(cluster, bucket)
+    cluster.tool("topic", "trim", "t", "--before", 1, "--yes")
+    eventually(lambda: not holds(bucket, b"t-value-0"), 40, every=0.3)
+    cluster.tool("topic", "restore", "t", "--as", "copy")
+    assert cluster.values("copy") == expected([1])
+
+
+def test_records_with_old_timestamps_leave_the_packs_when_they_expire(start, bucket):
+    cluster = start()
+    cluster.create("t", [[1]] * PARTITIONS, BACKED_UP)
+    cluster.create("old", [[1]], BACKED_UP | {"retention.ms": "86400000"})
+    write_round(cluster, 0)
+    producer = Producer(cluster.client_config())
+    producer.produce("old", b"replayed", timestamp=int(time.time() * 1000) - 86_400_000 + 10_000)
+    assert producer.flush(30) == 0
+    write_round(cluster, 1)
+    assert any(b"replayed" in pack for pack in contents(bucket, PACKS).values())
+    eventually(lambda: not holds(bucket, b"replayed"), 60, every=0.3)
+
+
+def test_a_merge_does_not_copy_a_gap_in_the_local_log(start, bucket):
+    def write(name, size, partitions=10):
+        cluster.write("t", {index: [name.ljust(size, b".")] for index in range(partitions)})
+
+    cluster = start()
+    cluster.create("t", [[1]] * 10, BACKED_UP | {"segment.bytes": str(1 << 20)})
+    cluster.create("gone", [[1]] * PARTITIONS, BACKED_UP)
+    write(b"a", 900_000)
+    wait_restore_point(cluster)
+    for name in b"b", b"c", b"d":
+        write(name, 250_000)
+        write_round(cluster, 0, ["gone"])
+    # The segment with the tail is closed while nothing can be uploaded, and then lost.
+    cluster.stop()
+    away = bucket.rename(bucket.with_name("away"))
+    bucket.touch()
+    cluster.start()
+    for name in b"e", b"f":
+        write(name, 250_000, partitions=1)
+    cluster.stop()
+    bucket.unlink()
+    away.rename(bucket)
+    sorted(cluster.servers[0].partition_directory("t").glob("*.log"))[1].unlink()
+    merge_tails(cluster.start(), bucket)
+    cluster.tool("topic", "restore", "t", "--as", "copy")
+    assert [value[:1] for value in cluster.values("copy")[0]] == [b"a", b"b", b"c", b"d", b"f"]
+
+
+def test_leaders_replace_the_manifests_of_a_lost_pack(start, bucket):
+    cluster = start()
+    cluster.create("t", [[1]] * PARTITIONS, BACKED_UP)
+    for number in range(2):
+        write_round(cluster, number)
+    cluster.stop()
+    max(contents(bucket, PACKS)).unlink()
+    write_round(cluster.start(), 2)
+    cluster.tool("topic", "restore", "t", "--as", "copy")
+    assert cluster.values("copy") == expected(range(3))
+
+
+def test_the_segments_before_a_tail_outlast_its_first_pack(start, bucket, tmp_path):
+    cluster = start()
+    cluster.create("t", [[1]] * PARTITIONS, BACKED_UP)
+    cluster.write("t", {0: [b"large".ljust(300_000)]})
+    wait_restore_point(cluster)
+    for number in range(2):
+        write_round(cluster, number)
+    cluster.crash()
+    min(contents(bucket, PACKS)).unlink()
+    restored = start(at=tmp_path / "restored")
+    restored.tool("cluster", "restore", "--from", f"file://{bucket}", "--force")
+    assert b"large" in eventually(lambda: fetch(restored.servers[0], {("t", 0): 0}, 1000)[0]["records"], 40)
 
 
 def test_a_list_and_a_search_read_only_the_points_that_they_need(start, bucket):

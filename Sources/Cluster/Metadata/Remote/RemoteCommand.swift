@@ -9,7 +9,7 @@ package enum RemoteCommand: Sendable {
     /// Like `trim`, for records whose packs end by themselves.
     case expire(TopicIDPartition, LeaderEpoch, start: Offset)
     /// A broker has written the pack with that metadata offset. Uploads that `commit` would refuse are left out.
-    case commitPack(offset: Int64, [PackedUpload])
+    case commitPack(series: Int64, offset: Int64, [PackedUpload])
 
     case beginPoint(nonce: UInt64)
     case completePhase(id: Int64, RestoreSchedule.Phase, BrokerID, RestoreSchedule.Part?)
@@ -56,8 +56,9 @@ package enum RemoteCommand: Sendable {
             key.encode(to: &out)
             out.put(zigzag: epoch.value)
             out.put(zigzag: start.value)
-        case .commitPack(let offset, let uploads):
+        case .commitPack(let series, let offset, let uploads):
             out.put(type: Kind.commitPack)
+            out.put(zigzag: series)
             out.put(zigzag: offset)
             out.put(uploads) { $1.encode(to: &$0) }
         case .beginPoint(let nonce):
@@ -127,7 +128,8 @@ package enum RemoteCommand: Sendable {
                 TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()), start: Offset(input.zigzag64())
             )
         case .commitPack:
-            self = try .commitPack(offset: input.zigzag64(), input.array(PackedUpload.init(from:)))
+            self = try .commitPack(
+                series: input.zigzag64(), offset: input.zigzag64(), input.array(PackedUpload.init(from:)))
         case .beginPoint: self = .beginPoint(nonce: try input.integer(UInt64.self))
         case .completePhase:
             self = try .completePhase(

@@ -7,22 +7,23 @@ package final class RemoteImage: Equatable, Sendable {
     private let reuploads: TreeDictionary<TopicIDPartition, Reupload>
     package let schedule: RestoreSchedule
     package let sources: [RemoteSource]
-    /// The packs up to this metadata offset may hold deleted records, so every tail in them must be merged. -1 if none.
-    package let erasedPack: Int64
+    /// By series. The packs up to this metadata offset may hold deleted records, so every tail in them must be merged.
+    package let erasedPacks: [Int64: Int64]
 
     init(
         logs: TreeDictionary<TopicIDPartition, RemoteLogState> = .init(),
         reuploads: TreeDictionary<TopicIDPartition, Reupload> = .init(),
-        schedule: RestoreSchedule = RestoreSchedule(), sources: [RemoteSource] = [], erasedPack: Int64 = -1
+        schedule: RestoreSchedule = RestoreSchedule(), sources: [RemoteSource] = [],
+        erasedPacks: [Int64: Int64] = [:]
     ) {
-        self.erasedPack = erasedPack
+        self.erasedPacks = erasedPacks
         (self.logs, self.reuploads, self.schedule, self.sources) = (logs, reuploads, schedule, sources)
     }
 
     @_optimize(none)
     package static func == (a: RemoteImage, b: RemoteImage) -> Bool {
         a.logs == b.logs && a.reuploads == b.reuploads && a.schedule == b.schedule && a.sources == b.sources
-            && a.erasedPack == b.erasedPack
+            && a.erasedPacks == b.erasedPacks
     }
 
     package subscript(key: TopicIDPartition) -> RemoteLogState? { logs.isEmpty ? nil : logs[key] }
@@ -35,10 +36,10 @@ package final class RemoteImage: Equatable, Sendable {
         logs.compactMap { $1.manifest == nil ? nil : $0 }.sorted()
     }
 
-    /// The last of this history's packs that may hold records of the partition, or -1.
-    package func newestPack(of key: TopicIDPartition) -> Int64 {
-        guard let manifest = self[key]?.manifest, source(manifest.name.history) == nil else { return -1 }
-        return manifest.packing?.newestPack ?? -1
+    /// This history's packs that may hold records of the partition.
+    package func packs(of key: TopicIDPartition) -> PackRange? {
+        guard let manifest = self[key]?.manifest, source(manifest.name.history) == nil else { return nil }
+        return manifest.packing.map { PackRange(series: $0.series, last: $0.newestPack) }
     }
 
     package func reupload(of key: TopicIDPartition) -> Reupload? { reuploads.isEmpty ? nil : reuploads[key] }
@@ -50,19 +51,21 @@ package final class RemoteImage: Equatable, Sendable {
             logs.keys.sorted().map { .log($0, logs[$0]) } + sources.map { .source($0) }
         records += reuploadingPartitions.map { .reupload($0, reuploads[$0]) }
         if schedule != RestoreSchedule() { records.append(.schedule(schedule)) }
-        if erasedPack >= 0 { records.append(.erasedPack(erasedPack)) }
+        records += erasedPacks.sorted { $0.key < $1.key }.map {
+            .erasedPacks(PackRange(series: $0, last: $1))
+        }
         return records.map { .remote($0) }
     }
 
     func applying(_ record: RemoteRecord) -> RemoteImage {
         var (logs, reuploads, schedule, sources) = (logs, reuploads, schedule, sources)
-        var erasedPack: Int64 = erasedPack
+        var erased: [Int64: Int64] = erasedPacks
         switch record {
-        case .erasedPack(let offset): erasedPack = max(erasedPack, offset)
+        case .erasedPacks(let range): erased.add(range)
         case .log(let key, let state):
             // Tiering was turned off.
             if state?.manifest == nil, state?.start ?? 0 <= logs[key]?.start ?? 0 {
-                erasedPack = max(erasedPack, newestPack(of: key))
+                erased.add(packs(of: key))
             }
             if let old = logs[key], let manifest = old.manifest,
                 old.start != state?.start || manifest.byteCount > state?.manifest?.byteCount ?? 0
@@ -75,19 +78,20 @@ package final class RemoteImage: Equatable, Sendable {
         case .source(let source): sources = sources.filter { $0.history != source.history } + [source]
         }
         return RemoteImage(
-            logs: logs, reuploads: reuploads, schedule: schedule, sources: sources, erasedPack: erasedPack)
+            logs: logs, reuploads: reuploads, schedule: schedule, sources: sources, erasedPacks: erased)
     }
 
     func removing(_ topic: TopicState) -> RemoteImage {
         if logs.isEmpty, schedule == RestoreSchedule() { return self }
-        var (logs, reuploads, schedule, erasedPack) = (logs, reuploads, schedule, erasedPack)
+        var (logs, reuploads, schedule, erased) = (logs, reuploads, schedule, erasedPacks)
         for index in 0...topic.partitionCount {
             let key = TopicIDPartition(topic: topic.id, partition: index)
-            (logs[key], reuploads[key], erasedPack) = (nil, nil, max(erasedPack, newestPack(of: key)))
+            (logs[key], reuploads[key]) = (nil, nil)
+            erased.add(packs(of: key))
         }
         schedule.deletions += 1
         return RemoteImage(
-            logs: logs, reuploads: reuploads, schedule: schedule, sources: sources, erasedPack: erasedPack)
+            logs: logs, reuploads: reuploads, schedule: schedule, sources: sources, erasedPacks: erased)
     }
 
     /// Fails the attempt in progress if the record invalidates its offsets, or removes a broker that it needs.
@@ -140,6 +144,12 @@ package final class RemoteImage: Equatable, Sendable {
                 RemoteSource(history: history, url: nil, point: schedule.newest?.name)
             ]
         return left.map { .remote(.source($0)) } + [.remote(.schedule(next))]
+    }
+}
+
+extension [Int64: Int64] {
+    fileprivate mutating func add(_ range: PackRange?) {
+        if let range { self[range.series] = Swift.max(self[range.series] ?? -1, range.last) }
     }
 }
 

@@ -47,12 +47,23 @@ package struct RemoteLogState: Hashable, Sendable {
                 && segmentCount == old.segmentCount + 1 && firstEnd == old.firstEnd
         }
 
-        /// Whether only packs were written since `old`, and this still has all of its segments outside packs.
+        /// Whether only packs were written since `old`, and this still has all of its objects outside packs.
         package func extendsTail(of old: Manifest) -> Bool {
             guard let tail, name.history == old.name.history, tail.baseOffset == old.baseOffset else {
                 return false
             }
-            return firstEnd == old.firstEnd || old.firstEnd > tail.start
+            return firstEnd == old.firstEnd || old.tail != nil && old.firstEnd > tail.start
+        }
+
+        /// Whether that manifest's object is one of this one's pages.
+        package func isBased(on name: ObjectName) -> Bool {
+            name.pack == nil && name.nonce == tail?.baseNonce
+        }
+
+        /// Whether a deletion has ended inside a merged segment, which holds hours of records and must be rewritten.
+        package func hasDeletedRecords(before start: Offset) -> Bool {
+            guard let packing else { return false }
+            return packing.firstStart < start && start < min(firstEnd, packing.mergedEnd)
         }
 
         /// Its objects outside packs are no younger than this metadata offset.

@@ -23,10 +23,10 @@ package enum RemoteRecord: Hashable, Sendable {
     case source(RemoteSource)
     /// Nil: it has ended.
     case reupload(TopicIDPartition, Reupload?)
-    /// See `RemoteImage.erasedPack`.
-    case erasedPack(Int64)
+    /// See `RemoteImage.erasedPacks`.
+    case erasedPacks(PackRange)
 
-    private enum Kind: UInt64 { case log = 1, schedule, source, scheduleWithPartial, reupload, erasedPack }
+    private enum Kind: UInt64 { case log = 1, schedule, source, scheduleWithPartial, reupload, erasedPacks }
 
     func encode(to out: inout FieldWriter) {
         switch self {
@@ -48,9 +48,9 @@ package enum RemoteRecord: Hashable, Sendable {
             out.put(type: Kind.reupload)
             key.encode(to: &out)
             out.put(reupload) { $1.encode(to: &$0) }
-        case .erasedPack(let offset):
-            out.put(type: Kind.erasedPack)
-            out.put(zigzag: offset)
+        case .erasedPacks(let range):
+            out.put(type: Kind.erasedPacks)
+            for value in [range.series, range.last] { out.put(zigzag: value) }
         }
     }
 
@@ -69,7 +69,8 @@ package enum RemoteRecord: Hashable, Sendable {
             self = .source(source)
         case .reupload:
             self = try .reupload(TopicIDPartition(from: &input), input.optional(Reupload.init(from:)))
-        case .erasedPack: self = .erasedPack(try input.zigzag64())
+        case .erasedPacks:
+            self = try .erasedPacks(PackRange(series: input.zigzag64(), last: input.zigzag64()))
         }
     }
 }

@@ -46,6 +46,8 @@ package struct ManifestBuilder {
     private var packing: Packing?
     /// While a tail is appended again: the state at its end. `producers` then only counts offsets.
     private var afterTail: ProducerTracker?
+    /// Of that tail's batches, if they are known.
+    package private(set) var mergeBytes: Int64?
     private var packedPages: [(page: Extent, bytes: [UInt8])] = []
 
     // The segment in progress.
@@ -70,16 +72,21 @@ package struct ManifestBuilder {
         invariant(
             previous?.pointer.tail == nil || old?.packing?.series == pack.series, "a tail stays in its series"
         )
-        // No page has segments from both sides of the tail's start.
-        if packing?.tail == nil, !manifest.segments.isEmpty {
-            manifest.pages.append(makePage(exchange(&manifest.segments, with: [])))
-        }
-        let tail: Packing.Tail =
-            packing?.tail
-            ?? Packing.Tail(
+        var next: Packing = packing ?? Packing(series: pack.series, newestPack: 0, tail: nil)
+        if packing == nil { next.firstStart = start }
+        (next.series, next.newestPack) = (pack.series, name.metadataOffset)
+        if next.tail == nil {
+            next.tail = Packing.Tail(
                 start: end, baseOffset: (old?.name ?? name).metadataOffset, time: now.milliseconds,
                 oldestPack: name.metadataOffset)
-        packing = Packing(series: pack.series, newestPack: name.metadataOffset, tail: tail)
+            // The earlier segments must not depend on a pack.
+            if let base = previous?.pointer, !manifest.segments.isEmpty {
+                var page = Extent(base.name, summing: exchange(&manifest.segments, with: []))
+                (page.index, next.tail!.baseNonce) = (base.segments, base.name.nonce)
+                manifest.pages.append(page)
+            }
+        }
+        packing = next
     }
 
     private mutating func continueManifest(_ previous: RemoteIndex) throws(RemoteError) {
@@ -94,28 +101,68 @@ package struct ManifestBuilder {
         if let tail = pointer.tail, name.pack == nil {
             let merge = try TailMerge(previous, tail, logStart: start)
             (manifest, aborted) = (merge.manifest, merge.aborted)
-            packing?.tail = nil
             afterTail = exchange(&producers, with: ProducerTracker(at: merge.start))
+            mergeBytes = merge.byteCount
+            packing?.didMerge(merge.start..<pointer.end, at: now)
             if pointer.firstEnd > tail.start { first = nil }
         }
         if start >= pointer.firstEnd { try dropDeletedSegments(of: previous) }
-        // A trim may have written it into a pack.
-        if name.pack == nil, let page = manifest.pages.first, page.name.pack != nil {
-            manifest.pages[0] = makePage(try previous.segments(of: page))
+        guard name.pack == nil else { return }
+        if first != nil, packing != nil, pointer.hasDeletedRecords(before: start) {
+            do { try rewriteFirstSegment(of: previous) } catch {
+                // Reads of a damaged segment fail anyway, and must not stop the uploads.
+                guard error.isDataLoss else { throw error }
+            }
+            packing?.firstStart = start
         }
+        if first == nil { packing?.firstStart = start }
     }
 
     private mutating func dropDeletedSegments(of previous: RemoteIndex) throws(RemoteError) {
         let start: Offset = start
+        var deleted: [Extent] = (manifest.pages + manifest.segments).filter { $0.end <= start }
         manifest.pages.removeAll { $0.end <= start }
         manifest.segments.removeAll { $0.end <= start }
         var oldest = manifest.segments
         if let page = manifest.pages.first {
-            oldest = try previous.segments(of: page).filter { $0.end > start }
-            if oldest.count < page.segmentCount { manifest.pages[0] = makePage(oldest) }
+            let all: [Extent] = try previous.segments(of: page)
+            oldest = all.filter { $0.end > start }
+            deleted += all.dropLast(oldest.count)
+            if name.pack != nil {
+                manifest.pages[0] = Extent(page.name, summing: oldest)
+                manifest.pages[0].index = page.index
+            } else if oldest.count < page.segmentCount {
+                manifest.pages[0] = makePage(oldest)
+            }
         }
         first = oldest.first.map { ($0.end, $0.byteCount, $0.time) }
+        if let end = deleted.map(\.end).max() { packing?.firstStart = end }
         if let name = oldest.first?.name, name.pack != nil { packing?.tail?.oldestPack = name.metadataOffset }
+    }
+
+    /// Leaves out its batches before `start`.
+    private mutating func rewriteFirstSegment(of previous: RemoteIndex) throws(RemoteError) {
+        var oldest: [Extent] = manifest.segments
+        if let page = manifest.pages.first { oldest = try previous.segments(of: page) }
+        guard let old = oldest.first, !old.blocks.isEmpty else { return }
+        var part = try ManifestBuilder(
+            partition, after: nil, start: start, name: name, sizes: sizes, now: now)
+        let (start, reader) = (start, RemoteReader(previous, bound: old.end))
+        while part.end < old.end {
+            let block: [UInt8] = try reader.batches(from: part.end, maxBytes: sizes.blockBytes).bytes
+            if block.isEmpty { return }
+            try RemoteError.wrapping { () throws(LogError) in try part.append(block: block, below: old.end) }
+        }
+        let entries =
+            old.hasAborted
+            ? try previous.objects.get(previous.item(old.name, .aborted, old.index)).aborted : []
+        part.aborted = entries.filter { $0.marker >= start }
+        part.endSegment()
+        oldest[0] = part.manifest.segments[0]
+        (oldest[0].lastStable, oldest[0].time) = (old.lastStable, old.time)
+        (name, first) = (part.name, (old.end, oldest[0].byteCount, old.time))
+        objects += part.takeObjects()
+        if manifest.pages.isEmpty { manifest.segments = oldest } else { manifest.pages[0] = makePage(oldest) }
     }
 
     /// The end of the tail, until all of it was appended again.
@@ -284,7 +331,7 @@ package struct ManifestBuilder {
     /// Retention and the merge will read them.
     package func rememberPages(in index: RemoteIndex) {
         for (page, bytes) in packedPages {
-            let item: RemoteItem = index.item(page.name, .page, page.index)
+            let item: RemoteItem = index.item(of: page)
             index.objects.add(item, item.decode(bytes))
         }
     }

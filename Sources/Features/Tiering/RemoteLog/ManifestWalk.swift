@@ -26,16 +26,17 @@ package struct ManifestWalk {
             }
         }
         if pages == nil {
-            let (root, shared) = try (index.root(), Set(other?.root().pages.map(\.name) ?? []))
+            let (root, others) = try (index.root(), other?.root().pages ?? [])
+            let shared = Dictionary(others.map { ($0.name, $0.segmentCount) }) { $1 }
             let end: Offset = (includesPacks ? nil : index.pointer.tail?.start) ?? Offset(.max)
-            pages = root.pages.filter { !shared.contains($0.name) && $0.end <= end }[...]
+            pages = root.pages.filter { shared[$0.name] != $0.segmentCount && $0.end <= end }[...]
             visit(index.pointer.name, .manifest)
             visitAll(root.segments)
         }
         while let page = pages?.first {
-            index.objects.readAhead = pages!.prefix(8).map { index.item($0.name, .page, $0.index) }
+            index.objects.readAhead = pages!.prefix(8).map(index.item(of:))
             visitAll(try index.segments(of: page))
-            visit(page.name, .page)
+            visit(page.name, index.pointer.isBased(on: page.name) ? .manifest : .page)
             pages?.removeFirst()
             index.objects.unpinAll()
         }

@@ -23,8 +23,14 @@ package struct RemoteIndex {
         try objects.get(item(pointer.name, .manifest, pointer.segments)).manifest
     }
 
+    func item(of page: Extent) -> RemoteItem {
+        item(page.name, pointer.isBased(on: page.name) ? .manifest : .page, page.index)
+    }
+
+    /// A packed upload deletes a page's first segments by lowering its count.
     func segments(of page: Extent) throws(RemoteError) -> [Extent] {
-        try objects.get(item(page.name, .page, page.index)).manifest.segments
+        let all: [Extent] = try objects.get(item(of: page)).manifest.segments
+        return all.count > page.segmentCount ? Array(all.suffix(Int(page.segmentCount))) : all
     }
 
     private var rootItems: [RemoteItem] {
@@ -37,7 +43,7 @@ package struct RemoteIndex {
     }
 
     /// It has a successor, so it may leave the cache first.
-    package func markReplaced() { rootItems.forEach(objects.cache.passed) }
+    package func markReplaced() { if pointer.tail != nil { rootItems.forEach(objects.cache.passed) } }
 
     package func readRootAhead() { objects.readAhead += rootItems.filter { !objects.has($0) } }
 
@@ -45,7 +51,7 @@ package struct RemoteIndex {
     func blocks(after offset: Offset, countMax: Int, bytesMax: Int) throws(RemoteError) -> [RemoteItem] {
         var (items, bytes, count): ([RemoteItem], Int64, Int64) = ([], 0, 0)
         for page in try root().pages where page.end > offset && bytes < bytesMax && count < countMax {
-            objects.readAhead.append(item(page.name, .page, page.index))
+            objects.readAhead.append(item(of: page))
             (bytes, count) = (bytes + page.byteCount, count + page.segmentCount)
         }
         bytes = 0

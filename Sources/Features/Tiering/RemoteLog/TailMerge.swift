@@ -8,6 +8,8 @@ struct TailMerge {
     private(set) var manifest: RemoteManifest
     /// The first offset of the tail that is not deleted.
     let start: Offset
+    /// Of its batches. Nil if `start` is inside a segment.
+    private(set) var byteCount: Int64?
     /// By the markers in the tail.
     private(set) var aborted: [(transaction: AbortedTransaction, marker: Offset)] = []
 
@@ -17,10 +19,20 @@ struct TailMerge {
         (self.start, manifest) = (start, try index.root())
         manifest.pages.removeAll { $0.end > tail.start || $0.end <= logStart }
         manifest.segments = []
-        if let page = manifest.pages.last, page.name.pack != nil {
+        if let page = manifest.pages.last, index.pointer.isBased(on: page.name) {
             manifest.segments = try index.segments(of: page)
             manifest.pages.removeLast()
         }
+        var (bytes, deletedEnd): (Int64, Offset) = (
+            tail.byteCount, max(tail.start, index.pointer.packing?.firstStart ?? 0)
+        )
+        if start > tail.start {
+            try index.forEachSegment(after: tail.start) { segment in
+                if segment.end <= start { (bytes, deletedEnd) = (bytes - segment.byteCount, segment.end) }
+                return segment.end < start
+            }
+        }
+        byteCount = deletedEnd == start ? bytes : nil
         var items: [RemoteItem] = []
         try index.forEachSegment(after: start, where: \.hasAborted) { segment in
             items.append(index.item(segment.name, .aborted, segment.index))

@@ -37,6 +37,7 @@ package final class LogUploader {
         var lastManifest: ObjectName?
         /// Of the last DeleteRecords. Another would force the merge of every tail that shares a pack with this one.
         var deletionTime: Instant?
+        var nextMerge: Instant = Instant(nanoseconds: 0)
 
         var isUploadingCut: Bool { cut != nil && startAtCut != Offset(.max) }
 
@@ -59,6 +60,7 @@ package final class LogUploader {
     private var entries: [TopicIDPartition: Entry] = [:]
     private var queue: ArraySlice<Entry> = []
     private var backlogQueue: ArraySlice<Entry> = []
+    private var merges: MergeQueue = MergeQueue()
     private var running: (count: Int, backlogs: Int) = (0, 0)
     private var failureLine: RepeatedLine = RepeatedLine()
 
@@ -90,6 +92,9 @@ package final class LogUploader {
             (entry.dueEnd, entry.dirtySince) = (partition.highWatermark, nil)
         }
         advance(entry)
+        guard needsMerge(entry) else { return }
+        merges.add(partition.key)
+        startMerges()
     }
 
     package func noteDeletion(in partition: Partition) { entry(for: partition)?.deletionTime = loop.now }
@@ -160,7 +165,7 @@ package final class LogUploader {
             reader.startOffset <= from,
             from < end || log.start >= log.manifest?.firstEnd ?? Offset(.max),
             case let byteCount = from < end ? max(1, reader.byteCount(from: from, bound: end)) : 0,
-            let series = policy.series(extending: log, by: byteCount, config),
+            let series = policy.series(extending: log, of: partition.topicID, by: byteCount, config),
             let order = order(for: entry, isBacklog: false)
         else { return nil }
         return PackWriter.Member(
@@ -269,12 +274,48 @@ package final class LogUploader {
         _ manifest: RemoteLogState.Manifest, start: Offset, _ entry: Entry, _ reader: LogReader
     ) -> Bool {
         let isTrimmed: Bool = start >= manifest.firstEnd
-        guard manifest.tail != nil, let config = topics[entry.partition.topicID]?.config.log else {
+        guard manifest.tail != nil else {
             return isTrimmed || manifest.isBackup && entry.compared != (reader.cutCount, reader.startOffset)
         }
         // The next pack drops the deleted segments at no cost.
         return isTrimmed && (entry.isUploadingCut || !uploads(entry.partition))
-            || loop.packPolicy.mustMerge(manifest, config)
+    }
+
+    private func needsMerge(_ entry: Entry) -> Bool {
+        guard let log = entry.partition.tier.log, log.manifest?.packing != nil, !entry.isBusy,
+            loop.now >= entry.nextMerge, let config = topics[entry.partition.topicID]?.config.log
+        else { return false }
+        return loop.packPolicy.mustMerge(log, config)
+    }
+
+    /// A partition that is passed over returns with its next check.
+    private func startMerges() {
+        while let key = merges.next(bytesMax: segmentBytes / 2) {
+            guard let entry = entries[key], isCurrent(entry), entry.cut == nil, !merges.isRunning(key),
+                needsMerge(entry), var order = order(for: entry, isBacklog: true)
+            else { continue }
+            (entry.isBusy, order.isMerge) = (true, true)
+            merges.begin(key, byteCount: Int(order.previous.manifest?.tail?.byteCount ?? 0))
+            start(order, of: entry)
+        }
+    }
+
+    /// A failed merge does not hold up the partition's restore points, which extend its tail meanwhile.
+    private func finishMerge(_ entry: Entry, _ error: RemoteError?) {
+        merges.end(entry.partition.key)
+        defer { startMerges() }
+        guard let error, error.isDataLoss, entries[entry.partition.key] === entry else {
+            return conclude(entry, error)
+        }
+        (entry.isBusy, entry.hasLostObjects) = (false, true)
+        entry.nextMerge = loop.now.adding(milliseconds: loop.remoteSettings.uploadIntervalMs)
+        if failureLine.occurred(at: loop.now) != nil {
+            loop.log(
+                .error,
+                "Cannot merge packed records, so their packs stay in the bucket. Put the object back, or skip it with 'needletail topic trim'.",
+                entry.partition.id.logFields + [("reason", "\(error)")])
+        }
+        advance(entry)
     }
 
     private func isBacklog(_ entry: Entry, upTo end: Offset) -> Bool {
@@ -286,10 +327,7 @@ package final class LogUploader {
             && reader.byteCount(from: from, bound: end) > Self.backlogSegments * segmentBytes
     }
 
-    /// A segment uses at most a second of the rate limit.
-    private var segmentBytes: Int {
-        min(loop.remote.storage.sizes.segmentBytes, Int(loop.remoteSettings.copyBytesPerSecond))
-    }
+    private var segmentBytes: Int { loop.uploadSizes.segmentBytes }
 
     private func startUploads() {
         while running.count < Self.uploadsMax {
@@ -303,26 +341,30 @@ package final class LogUploader {
                 continue
             }
             running = (running.count + 1, running.backlogs + (isBacklog ? 1 : 0))
-            let (version, lastManifest) = (
-                (order.reader.cutCount, order.reader.startOffset), entry.lastManifest.take()
-            )
-            let source = UploadSource(order)
-            Upload(
-                source, loop: loop, budget: budget, store: store,
-                isWanted: { [unowned self] in entries[order.partition] === entry && isCurrent(entry) }
-            ) { [unowned self] result in
-                switch result {
-                case .failure(let error): finish(entry, of: order, error)
-                case .success:
-                    let state: RemoteLogState = source.result ?? order.previous
-                    commit(state, from: source, of: entry) {
-                        (entry.compared, entry.lastManifest) = (
-                            version, state == order.previous ? lastManifest : state.manifest?.name
-                        )
-                    }
-                }
-            }.advance()
+            start(order, of: entry)
         }
+    }
+
+    private func start(_ order: UploadSource.Order, of entry: Entry) {
+        let (version, lastManifest) = (
+            (order.reader.cutCount, order.reader.startOffset), entry.lastManifest.take()
+        )
+        let source = UploadSource(order)
+        Upload(
+            source, loop: loop, budget: budget, store: store,
+            isWanted: { [unowned self] in entries[order.partition] === entry && isCurrent(entry) }
+        ) { [unowned self] result in
+            switch result {
+            case .failure(let error): finish(entry, of: order, error)
+            case .success:
+                let state: RemoteLogState = source.result ?? order.previous
+                commit(state, from: source, of: entry) {
+                    (entry.compared, entry.lastManifest) = (
+                        version, state == order.previous ? lastManifest : state.manifest?.name
+                    )
+                }
+            }
+        }.advance()
     }
 
     /// Nil while a new leader's high watermark may be below that of its predecessor.
@@ -332,10 +374,7 @@ package final class LogUploader {
             bounds.highWatermark >= previous.requiredEnd, reuploads.obstacle(for: partition) == nil,
             let history = loop.image.history, let config = topics[partition.topicID]?.config.log
         else { return nil }
-        var sizes = loop.remote.storage.sizes
-        sizes.segmentBytes = segmentBytes
-        sizes.blockBytes = min(sizes.blockBytes, sizes.segmentBytes)
-        if !loop.remoteSettings.retainsPoints { sizes.chunkBytes = nil }
+        let sizes: RemoteSizes = loop.uploadSizes
         let isBackup = previous.manifest?.isBackup ?? config.cleanupCompact
         var end = entry.cut?.end ?? bounds.highWatermark
         let isDue =
@@ -391,6 +430,7 @@ package final class LogUploader {
     }
 
     private func finish(_ entry: Entry, of order: UploadSource.Order, _ error: RemoteError?) {
+        if order.isMerge { return finishMerge(entry, error) }
         running = (running.count - 1, running.backlogs - (order.isBacklog ? 1 : 0))
         conclude(entry, error)
         startUploads()

@@ -10,9 +10,10 @@ import Vocabulary
 ///
 /// A pack stays until its last partition has merged, so it must not hold records that are deleted before then.
 struct PackPolicy {
-    /// The series of the topics whose records outlast a pack. Any other is a `retention.ms`, so that the records of
-    /// its packs expire together.
+    /// The series of the topics whose records outlast a pack. Short-lived topics are kept from the others, whose tails
+    /// they would force to merge. Any further series is a `retention.ms`, so that its packs' records expire together.
     private static let lastingSeries: Int64 = 0
+    private static let youngSeries: Int64 = 1
     private static let tailMaxMs: Int64 = 86_400_000
 
     /// After this time, a tail is merged.
@@ -26,40 +27,75 @@ struct PackPolicy {
         tailMs = min(sizes.tailIntervals * uploadIntervalMs, Self.tailMaxMs)
     }
 
-    /// Nil if compaction or `retention.bytes` could delete records while they are in a pack.
+    private var tailBytesMax: Int { sizes.segmentBytes - min(sizes.blockBytes, sizes.segmentBytes / 2) }
+
+    /// Without `youngSeries`. Nil if compaction or `retention.bytes` could delete records while they are in a pack.
     func series(for config: LogConfig) -> Int64? {
         let packedBytes: Int64 = 3 * sizes.tailIntervals * Int64(sizes.packedBytesMax)
         guard image.metadataVersion >= .packedTails, !config.cleanupCompact,
             config.retentionBytes < 0 || config.retentionBytes >= packedBytes
         else { return nil }
-        return (0..<2 * tailMs).contains(config.retentionMs) ? max(1, config.retentionMs) : Self.lastingSeries
+        return (0..<2 * tailMs).contains(config.retentionMs) ? max(2, config.retentionMs) : Self.lastingSeries
     }
 
+    /// A tail keeps growing while it waits for its merge.
     /// - Parameter byteCount: what is not uploaded yet.
     /// - Returns: the series, or nil if the upload needs objects of its own.
-    func series(extending log: RemoteLogState, by byteCount: Int, _ config: LogConfig) -> Int64? {
-        guard byteCount <= sizes.packedBytesMax, log.restoredEnd <= log.end else { return nil }
-        guard let manifest = log.manifest else { return byteCount > 0 ? series(for: config) : nil }
-        guard !manifest.isBackup, !mustMerge(manifest, config) else { return nil }
-        guard let tail = manifest.tail else { return byteCount > 0 ? series(for: config) : nil }
-        let fits: Bool = Int(tail.byteCount) + byteCount <= sizes.segmentBytes - sizes.blockBytes
-        return fits && manifest.name.history == image.history?.id ? series(for: config) : nil
+    func series(extending log: RemoteLogState, of topic: TopicID, by byteCount: Int, _ config: LogConfig)
+        -> Int64?
+    {
+        let tailBytes = Int(log.manifest?.tail?.byteCount ?? 0)
+        guard let series = series(for: config), byteCount <= sizes.packedBytesMax, log.restoredEnd <= log.end,
+            tailBytes + byteCount <= tailBytesMax, log.manifest?.isBackup != true
+        else { return nil }
+        if let manifest = log.manifest, manifest.tail != nil {
+            return manifest.name.history == image.history?.id ? manifest.packing?.series : nil
+        }
+        let isYoung: Bool = now.milliseconds - (image.topic(topic)?.created.milliseconds ?? 0) < tailMs
+        return byteCount == 0 ? nil : series == Self.lastingSeries && isYoung ? Self.youngSeries : series
     }
 
-    /// Whether the manifest has a tail that must be merged even without new records.
-    func mustMerge(_ manifest: RemoteLogState.Manifest, _ config: LogConfig) -> Bool {
-        guard let tail = manifest.tail else { return false }
+    private func fits(_ packing: Packing, _ config: LogConfig) -> Bool {
+        series(for: config) == (packing.series == Self.youngSeries ? Self.lastingSeries : packing.series)
+    }
+
+    /// Whether the manifest must be replaced by one outside the packs, even without new records.
+    func mustMerge(_ log: RemoteLogState, _ config: LogConfig) -> Bool {
+        guard let manifest = log.manifest, let packing = manifest.packing else { return false }
         // A drill leaves its original's packs alone.
-        if let source = image.remote.source(manifest.name.history) { return source.isOwned }
-        return tail.oldestPack <= image.remote.erasedPack && !Canary.keepsErasedPacks.isChosen
-            || abs(now.milliseconds - tail.time) >= tailMs || manifest.packing?.series != series(for: config)
+        if let source = image.remote.source(manifest.name.history) {
+            return source.isOwned && packing.tail != nil
+        }
+        if manifest.hasDeletedRecords(before: log.start) { return true }
+        guard let tail = packing.tail else { return false }
+        let isErased: Bool = tail.oldestPack <= image.remote.erasedPacks[packing.series] ?? -1
+        return isErased && !Canary.keepsErasedPacks.isChosen || abs(now.milliseconds - tail.time) >= tailMs
+            || tail.byteCount > tailBytesMax * 3 / 4 || !fits(packing, config)
+    }
+
+    /// Whether retention can delete the records before `start`, and leave their packs to end by themselves.
+    func expiresWithPacks(before start: Offset, _ packing: Packing, _ config: LogConfig) -> Bool {
+        guard fits(packing, config) else { return false }
+        if packing.series > Self.youngSeries { return true }
+        // Old timestamps make records expire early.
+        let isMergeRecent: Bool = now.milliseconds - packing.mergeTime < tailMs
+        return start <= (isMergeRecent ? packing.mergedStart : packing.tail?.start ?? start)
     }
 }
 
 extension ControlEnvironment {
+    /// A segment uses at most a second of the rate limit.
+    var uploadSizes: RemoteSizes {
+        var sizes: RemoteSizes = remote.storage.sizes
+        sizes.segmentBytes = min(sizes.segmentBytes, Int(remoteSettings.copyBytesPerSecond))
+        sizes.blockBytes = min(sizes.blockBytes, sizes.segmentBytes)
+        if !remoteSettings.retainsPoints { sizes.chunkBytes = nil }
+        return sizes
+    }
+
     var packPolicy: PackPolicy {
         PackPolicy(
-            image, sizes: remote.storage.sizes, uploadIntervalMs: remoteSettings.uploadIntervalMs,
+            image, sizes: uploadSizes, uploadIntervalMs: remoteSettings.uploadIntervalMs,
             now: turn.now.timestamp)
     }
 }

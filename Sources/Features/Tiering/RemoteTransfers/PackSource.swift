@@ -9,6 +9,9 @@ final class PackSource: ObjectSource {
     /// Manifests that are not cached load this far ahead.
     private static let readAheadCount: Int = 16
 
+    /// Only the state of very many producers can fill it.
+    private static let bytesMax: Int = 32 << 20
+
     let isBacklog: Bool = false
     let nextByteCount: Int
     private(set) var isExhausted: Bool = false
@@ -35,6 +38,9 @@ final class PackSource: ObjectSource {
 
     private func step(_ objects: RemoteObjects) throws(RemoteError) {
         if current == nil {
+            guard bytes.count < Self.bytesMax else {
+                return results.append(.failure(.local(.unfitting("the pack is full"))))
+            }
             var order: UploadSource.Order = orders[results.count]
             order.name.pack?.position = Int32(bytes.count)
             current = (UploadSource(order), [])

@@ -2,6 +2,7 @@ import BrokerRuntime
 import CommitLog
 import Metadata
 import Partitions
+import Ports
 import RemoteLog
 import RemoteReads
 import Replicas
@@ -54,12 +55,19 @@ struct PackWriter {
         Upload(
             source, loop: loop, budget: budget, store: store, isWanted: { members.contains { $0.isWanted() } }
         ) { result in
-            guard case .failure(let error) = result else { return commit(members, source.results) }
+            guard case .failure(let error) = result else {
+                return commit(members, source.results, series: series)
+            }
+            // The store may have it all the same, and no deletion of its records would find it.
+            loop.remote.send(.delete([BucketLayout.key(orders[0].name, .log, of: orders[0].partition)])) {
+                _ in
+            }
             for member in members { member.completion(error) }
         }.advance()
     }
 
-    private func commit(_ members: [Member], _ results: [Result<RemoteLogState, RemoteError>]) {
+    private func commit(_ members: [Member], _ results: [Result<RemoteLogState, RemoteError>], series: Int64)
+    {
         let uploads: [PackedUpload] = zip(members.map(\.order), results).compactMap { order, result in
             guard let state = try? result.get(), state != order.previous else { return nil }
             return PackedUpload(
@@ -67,7 +75,7 @@ struct PackWriter {
                 state: order.recorded(state))
         }
         let offset: Int64 = members[0].order.name.metadataOffset
-        controller.submit(.remote(.commitPack(offset: offset, uploads))) { outcome in
+        controller.submit(.remote(.commitPack(series: series, offset: offset, uploads))) { outcome in
             let reason: String = outcome.error?.message ?? "the remote log has changed during the upload"
             for (member, result) in zip(members, results) {
                 switch result {

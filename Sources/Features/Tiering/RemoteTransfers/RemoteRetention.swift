@@ -14,11 +14,12 @@ package import Vocabulary
 package final class RemoteRetention {
     private let loop: ControlEnvironment
     private let controller: ControllerClient
+    private let uploader: LogUploader
     private var checking: Set<TopicIDPartition> = []
     private var failureLine: RepeatedLine = RepeatedLine()
 
-    package init(loop: ControlEnvironment, controller: ControllerClient) {
-        (self.loop, self.controller) = (loop, controller)
+    package init(loop: ControlEnvironment, controller: ControllerClient, uploader: LogUploader) {
+        (self.loop, self.controller, self.uploader) = (loop, controller, uploader)
     }
 
     /// - Parameter includesLocal: records that are not uploaded may be due.
@@ -109,12 +110,13 @@ package final class RemoteRetention {
         guard let epoch = partition.epochLed, start > partition.tier.logStart,
             start <= partition.highWatermark, !partition.tier.defersRetention()
         else { return }
-        // The packs of another series would outlast the records.
         let config: LogConfig = loop.configs.config(of: partition.id.topic, in: loop.image).log
-        let series: Int64? = partition.tier.log?.manifest?.packing?.series
+        let packing: Packing? = partition.tier.log?.manifest?.packing
+        let isExpiry: Bool =
+            packing.map { loop.packPolicy.expiresWithPacks(before: start, $0, config) } ?? false
+        if packing?.tail != nil, !isExpiry { uploader.noteDeletion(in: partition) }
         let command: RemoteCommand =
-            series != nil && series == loop.packPolicy.series(for: config)
-            ? .expire(partition.key, epoch, start: start) : .trim(partition.key, epoch, start: start)
+            isExpiry ? .expire(partition.key, epoch, start: start) : .trim(partition.key, epoch, start: start)
         controller.submit(.remote(command)) { [unowned loop] outcome in
             guard outcome.error == nil else { return }
             loop.log(

@@ -24,6 +24,8 @@ final class UploadSource: ObjectSource {
         let sizes: RemoteSizes
         let producerExpirationMs: Int64
         let now: Moment
+        /// Nothing but a merge is due.
+        var isMerge: Bool = false
 
         /// Retention may have been running when tiering was turned on.
         func recorded(_ state: RemoteLogState) -> RemoteLogState {
@@ -42,6 +44,10 @@ final class UploadSource: ObjectSource {
     private let cuts: Int
     private var builder: ManifestBuilder?
     private var segmentCount: Int = 0
+    /// Whether the local log has the tail's batches. Nil until a merge begins.
+    private var hasTail: Bool?
+    /// Why the log is uploaded again from its start.
+    private var rebuildCause: RemoteError?
 
     init(_ order: Order) { (self.order, cuts) = (order, order.reader.cutCount) }
 
@@ -78,6 +84,11 @@ final class UploadSource: ObjectSource {
         result = builder!.finish(
             isBackup: order.isBackup, producerExpirationMs: order.producerExpirationMs,
             expiryTime: order.now.deletionTime)
+        // An open transaction must not take back what replicas may have evicted.
+        if let rebuildCause, result?.evictableEnd ?? 0 < order.previous.evictableEnd {
+            result = nil
+            throw rebuildCause
+        }
         let last = builder!.takeObjects()
         if let manifest = result?.manifest, let object = last.last {
             let index = RemoteIndex(order.partition, manifest, objects)
@@ -88,9 +99,18 @@ final class UploadSource: ObjectSource {
         return last
     }
 
-    /// A new or restored replica may lack the tail.
+    /// A gap has fewer bytes than the records that it stands for.
+    private func hasLocally(_ offsets: Range<Offset>, byteCount: Int64?) throws(RemoteError) -> Bool {
+        guard order.reader.startOffset <= offsets.lowerBound else { return false }
+        return try RemoteError.wrapping { () throws(LogError) in
+            try order.reader.exactByteCount(from: offsets.lowerBound, bound: offsets.upperBound) == byteCount
+        }
+    }
+
+    /// A new or restored replica may lack the tail, and a repaired one may have a gap in it.
     private func mergeBlock(upTo end: Offset, _ objects: RemoteObjects) throws(RemoteError) {
-        guard let manifest = order.previous.manifest, builder!.end < order.reader.startOffset else {
+        if hasTail == nil { hasTail = try hasLocally(builder!.end..<end, byteCount: builder!.mergeBytes) }
+        guard let manifest = order.previous.manifest, hasTail == false else {
             _ = try RemoteError.wrapping { () throws(LogError) in try readBlock(upTo: end) }
             return
         }
@@ -107,7 +127,7 @@ final class UploadSource: ObjectSource {
     private func isComplete(at end: Offset) -> Bool {
         if end >= order.end { return true }
         // A part of a compacted log can lack keys, and a part of a restored end can lack abort markers.
-        if order.isBackup || end < order.previous.restoredEnd { return false }
+        if order.isBackup || end < order.previous.requiredEnd { return false }
         return segmentCount >= Self.segmentsMax
             || end >= order.dueEnd && !order.reader.hasSegment(from: end, to: order.end, order.sizes)
     }
@@ -142,7 +162,9 @@ final class UploadSource: ObjectSource {
                 guard try matchesLog(manifest.byteCount) else {
                     return try make(after: nil, start: localStart)
                 }
-                let merges: Bool = manifest.tail != nil && order.name.pack == nil
+                let merges: Bool =
+                    order.name.pack == nil
+                    && (manifest.tail != nil || manifest.hasDeletedRecords(before: start))
                 guard order.end > manifest.end || start > previous.start || merges else { return nil }
             }
             let builder = try make(after: index, start: start)
@@ -153,7 +175,13 @@ final class UploadSource: ObjectSource {
             return builder
         } catch {
             // A lost manifest is replaced if the local log still has all its records.
-            guard error.isDataLoss, order.isBackup else { throw error }
+            guard error.isDataLoss else { throw error }
+            if order.isBackup { return try make(after: nil, start: localStart) }
+            // One pack has the manifests of many partitions.
+            guard manifest.tail != nil, order.name.pack == nil,
+                try hasLocally(previous.start..<manifest.end, byteCount: manifest.byteCount)
+            else { throw error }
+            rebuildCause = error
             return try make(after: nil, start: localStart)
         }
     }

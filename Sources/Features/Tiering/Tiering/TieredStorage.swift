@@ -34,10 +34,10 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
         disks: DiskMonitor, storage: StorageVerifier, seed: UInt64
     ) {
         (self.loop, self.topics, self.roles) = (loop, topics, roles)
-        retention = RemoteRetention(loop: loop, controller: controller)
         store = StoreMonitor(loop: loop, controller: controller, seed: seed &+ 3)
         uploader = LogUploader(
             loop: loop, topics: topics, controller: controller, store: store, seed: seed &+ 1)
+        retention = RemoteRetention(loop: loop, controller: controller, uploader: uploader)
         downloader = LogDownloader(loop: loop, roles: roles, disks: disks)
         backfiller = LogBackfiller(loop: loop, topics: topics, disks: disks, storage: storage)
         fileCheck = SegmentFileCheck(loop: loop, storage: storage)
@@ -88,7 +88,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
             switch record {
             case .log(let key, _), .reupload(let key, _):
                 if let partition = loop.schedule.partition(key) { remoteLogChanged(of: partition) }
-            case .schedule, .source, .erasedPack: break
+            case .schedule, .source, .erasedPacks: break
             }
         }
     }

@@ -75,6 +75,9 @@ private struct Fixture {
             try ManifestBuilder(key, after: $0, start: state.start, name: name, sizes: sizes, now: 0)
         }
         var builder = try state.manifest == nil ? make(nil) : read(make).value
+        if let bytes = builder.mergeBytes {
+            #expect(Int(bytes) == batches[Int(builder.end.value)...].reduce(0) { $0 + $1.bytes.count })
+        }
         while let end = builder.mergeEnd {
             let block = try read { try $0.gatherBatches(from: builder.end, maxBytes: 1000) }.value
             try builder.append(block: block, below: end)
@@ -121,7 +124,14 @@ struct RemoteLogTests {
             #expect(packs.min() == manifest.tail?.oldestPack && (manifest.tail != nil) == isPacked)
             if let old, manifest.extendsTail(of: old) {
                 let gone = Set(before.keys).subtracting(log.objects.keys).filter { !$0.hasSuffix(".pack") }
-                #expect(gone == (old.tail == nil ? [BucketLayout.key(old.name, .manifest, of: key)] : []))
+                #expect(gone.isEmpty)
+            }
+            if !isPacked, old?.hasDeletedRecords(before: start) == true {
+                let deleted = log.batches[Int(start.value) - 1].bytes
+                #expect(
+                    !log.objects.contains {
+                        $0.key.hasSuffix(".log") && $0.value.firstRange(of: deleted) != nil
+                    })
             }
             let all = try log.read { try $0.gatherBatches(from: start, maxBytes: 1 << 20) }.value
             #expect(all == log.batches[Int(start.value)...].flatMap(\.bytes))

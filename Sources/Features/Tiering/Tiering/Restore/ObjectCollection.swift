@@ -307,10 +307,9 @@ final class ObjectCollection {
         guard !isFull, let old = previous?[key]?.manifest else {
             return sweep.run(since: nil, skipping, then: next)
         }
-        if manifest?.directlyFollows(old) == true || manifest?.extendsTail(of: old) == true,
-            old.name.history == history
-        {
-            if old.tail == nil, !others.contains(where: { $0.name == old.name }) {
+        if manifest?.extendsTail(of: old) == true, old.name.history == history { return next() }
+        if manifest?.directlyFollows(old) == true, old.name.history == history {
+            if !others.contains(where: { $0.name == old.name || $0.isBased(on: old.name) }) {
                 superseded.append(BucketLayout.key(old.name, .manifest, of: key))
             }
             return next()

@@ -69,7 +69,8 @@ struct PointThinning {
                 guard let sweep = sweeps[key], let own = image.remote[key]?.manifest, own.tail == nil,
                     case let offset = own.metadataOffset(in: history),
                     offset > sweep.floor ?? -1, offset < sweep.manifest?.metadataOffset(in: history) ?? -1,
-                    !sweep.others.contains(where: { $0.name == own.name })
+                    sweep.manifest?.isBased(on: own.name) != true,
+                    !sweep.others.contains(where: { $0.name == own.name || $0.isBased(on: own.name) })
                 else { return nil }
                 return BucketLayout.key(own.name, .manifest, of: key)
             }

@@ -69,28 +69,31 @@ final class RestorePointAudit {
         _ key: TopicIDPartition, _ manifest: RemoteLogState.Manifest, then next: @escaping (Damage?) -> Void
     ) {
         var (walk, unseen, histories) = (ManifestWalk(), Set<String>(), Set<UUID128>())
-        steps.onDataLoss { next(Damage(reason: "\($0)", losesAll: true)) }.run {
-            [sources] objects throws(RemoteError) in
-            objects.sources = sources
-            try walk.run(RemoteIndex(key, manifest, objects)) { name, kind in
-                unseen.insert(BucketLayout.key(name, kind, of: key))
-                if name.pack == nil { histories.insert(name.history) }
+        // The other pages of a tail remain readable, as do the segments before it.
+        steps.onDataLoss { next(Damage(reason: "\($0)", losesAll: manifest.tail == nil || unseen.isEmpty)) }
+            .run {
+                [sources] objects throws(RemoteError) in
+                objects.sources = sources
+                try walk.run(RemoteIndex(key, manifest, objects)) { name, kind in
+                    unseen.insert(BucketLayout.key(name, kind, of: key))
+                    if name.pack == nil { histories.insert(name.history) }
+                }
+            } then: { [self] in
+                unseen = unseen.filter { packs?.contains($0) != true }
+                inSequence(sources.filter { histories.contains($0.history) }[...]) { [self] source, proceed in
+                    steps.forEachPage(
+                        BucketLayout(source.history).prefix(of: key), after: nil, at: source.url,
+                        { keys, nextPage in
+                            unseen.subtract(keys)
+                            nextPage()
+                        }, then: proceed)
+                } then: {
+                    // The manifest may have come from the cache.
+                    let losesAll =
+                        manifest.isBackup
+                        || unseen.contains(BucketLayout.key(manifest.name, .manifest, of: key))
+                    next(unseen.min().map { Damage(reason: "\($0) is missing", losesAll: losesAll) })
+                }
             }
-        } then: { [self] in
-            unseen = unseen.filter { packs?.contains($0) != true }
-            inSequence(sources.filter { histories.contains($0.history) }[...]) { [self] source, proceed in
-                steps.forEachPage(
-                    BucketLayout(source.history).prefix(of: key), after: nil, at: source.url,
-                    { keys, nextPage in
-                        unseen.subtract(keys)
-                        nextPage()
-                    }, then: proceed)
-            } then: {
-                // The manifest may have come from the cache.
-                let losesAll =
-                    manifest.isBackup || unseen.contains(BucketLayout.key(manifest.name, .manifest, of: key))
-                next(unseen.min().map { Damage(reason: "\($0) is missing", losesAll: losesAll) })
-            }
-        }
     }
 }
