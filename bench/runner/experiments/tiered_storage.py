@@ -170,7 +170,7 @@ def tiered_quiet(run: Run, partitions: int = 1000, kib: int = 8, periods: float 
     count = partitions * max(1, len(points) - 1)
     run.table.add("steady state", {"requests per partition and point": requests / count,
                                    "bytes per byte produced": uploaded / records / 1024,
-                                   "KiB per partition and point": records / count, "objects": len(bucket.list("bench/"))})
+                                   "KiB per partition and point": records / count})
     time_commands("steady state")
     proxy.delay = delay_ms / 1000
     run.table.add("steady state", {"`--verify`, s": timed(target.tool, "cluster restore --verify")})
