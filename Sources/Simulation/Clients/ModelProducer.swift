@@ -31,6 +31,8 @@ final class ModelProducer: ClientDriver {
     }
 
     let pauseMs: Int
+    /// Each initialization draws its `transaction.timeout.ms` from these.
+    var transactionTimeoutsMs: ClosedRange<Int> = 2000...6000
     /// When a batch, or for a transactional producer the end of a transaction, was last acknowledged.
     private(set) var succeededAt = Instant(nanoseconds: 0)
     private unowned let cluster: Cluster
@@ -189,7 +191,8 @@ final class ModelProducer: ClientDriver {
 
     private func initialize(_ client: KafkaClient) {
         let request = InitProducerIdRequest(
-            transactionalId: transactionalID, transactionTimeoutMs: Int32(world.random(2000...6000)))
+            transactionalId: transactionalID, transactionTimeoutMs: Int32(world.random(transactionTimeoutsMs))
+        )
         coordinator.ask(request, version: 4, client) { [self] response in
             if succeeded(response.errorCode) { identity = (response.producerId, response.producerEpoch) }
         }

@@ -82,6 +82,8 @@ final class TopicWorkload {
             let transactor = ModelProducer(
                 log.partition.isMultiple(of: 2) ? .transactionalV1 : .transactionalV2, name: id,
                 targets: logs.filter { $0.topicName == log.topicName }, cluster: cluster, pauseMs: 150)
+            // On slow disks, a shorter one would abort transactions that make progress.
+            transactor.transactionTimeoutsMs = 5500...6000
             return [measure(.transaction, id, transactor)]
         }
         let producer = ModelProducer(.idempotent, name: "", targets: [log], cluster: cluster, pauseMs: 120)
