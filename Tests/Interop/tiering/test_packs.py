@@ -172,6 +172,20 @@ def test_leaders_replace_the_manifests_of_a_lost_pack(start, bucket):
     assert cluster.values("copy") == expected(range(3))
 
 
+def test_a_trim_past_a_lost_pack_lets_the_uploads_continue(start, bucket):
+    cluster = start({"remote.storage.upload.interval.ms": 1000})
+    cluster.create("t", [[1]] * PARTITIONS, BACKED_UP)
+    for number in range(15):
+        write_round(cluster, number)
+    cluster.stop()
+    for pack in sorted(contents(bucket, PACKS))[:-1]:
+        pack.unlink()
+    cluster.start().tool("topic", "trim", "t", "--before", 14, "--yes")
+    write_round(cluster, 15)
+    cluster.tool("topic", "restore", "t", "--as", "copy")
+    assert cluster.values("copy") == expected([14, 15])
+
+
 def test_the_segments_before_a_tail_outlast_its_first_pack(start, bucket, tmp_path):
     cluster = start()
     cluster.create("t", [[1]] * PARTITIONS, BACKED_UP)

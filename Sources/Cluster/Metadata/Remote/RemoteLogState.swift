@@ -26,7 +26,7 @@ package struct RemoteLogState: Hashable, Sendable {
         package var newestTime: Int64 = 0
         /// The most by which a batch's timestamp is below that of an earlier batch.
         package var disorderMs: Int64 = 0
-        /// Nil if no pack of the manifest's history has had records of it.
+        /// Nil if no pack has had records of it.
         package var packing: Packing?
 
         package var tail: Packing.Tail? { packing?.tail }

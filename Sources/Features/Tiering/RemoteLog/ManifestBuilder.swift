@@ -58,13 +58,14 @@ package struct ManifestBuilder {
 
     /// - Parameter previous: is continued, without its segments before `start`.
     /// - Parameter name: the objects get the nonces that follow.
+    /// - Parameter erases: rewrites a merged segment that has deleted records.
     package init(
         _ partition: TopicIDPartition, after previous: RemoteIndex?, start: Offset, name: ObjectName,
-        sizes: RemoteSizes, now: Timestamp
+        sizes: RemoteSizes, now: Timestamp, erases: Bool = true
     ) throws(RemoteError) {
         (self.partition, self.start, self.name, self.sizes, self.now) = (partition, start, name, sizes, now)
         (producers, stable) = (ProducerTracker(at: start), ProducerTracker(at: start))
-        if let previous { try continueManifest(previous) }
+        if let previous { try continueManifest(previous, erases: erases) }
         guard let pack = name.pack else { return }
         let old: RemoteLogState.Manifest? = previous.flatMap {
             $0.pointer.name.history == name.history ? $0.pointer : nil
@@ -89,7 +90,7 @@ package struct ManifestBuilder {
         packing = next
     }
 
-    private mutating func continueManifest(_ previous: RemoteIndex) throws(RemoteError) {
+    private mutating func continueManifest(_ previous: RemoteIndex, erases: Bool) throws(RemoteError) {
         let pointer = previous.pointer
         previous.objects.readAhead.append(previous.item(pointer.name, .producers, pointer.producers))
         manifest = try previous.root()
@@ -97,7 +98,8 @@ package struct ManifestBuilder {
         (stable, candidate, producers) = (states[0], states.dropFirst().first, states[states.count - 1])
         first = (pointer.firstEnd, pointer.firstBytes, pointer.firstTime)
         (newestTime, disorderMs) = (pointer.newestTime, pointer.disorderMs)
-        packing = pointer.name.history == name.history ? pointer.packing : nil
+        packing = pointer.packing
+        if pointer.name.history != name.history { packing?.newestPack = -1 }
         if let tail = pointer.tail, name.pack == nil {
             let merge = try TailMerge(previous, tail, logStart: start)
             (manifest, aborted) = (merge.manifest, merge.aborted)
@@ -108,7 +110,7 @@ package struct ManifestBuilder {
         }
         if start >= pointer.firstEnd { try dropDeletedSegments(of: previous) }
         guard name.pack == nil else { return }
-        if first != nil, packing != nil, pointer.hasDeletedRecords(before: start) {
+        if erases, first != nil, pointer.hasDeletedRecords(before: start) {
             do { try rewriteFirstSegment(of: previous) } catch {
                 // Reads of a damaged segment fail anyway, and must not stop the uploads.
                 guard error.isDataLoss else { throw error }

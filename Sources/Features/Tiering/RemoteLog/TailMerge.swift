@@ -13,7 +13,7 @@ struct TailMerge {
     /// By the markers in the tail.
     private(set) var aborted: [(transaction: AbortedTransaction, marker: Offset)] = []
 
-    /// Reads none of the tail's pages unless they have aborted transactions.
+    /// Reads only those of the tail's pages that have aborted transactions or the log start.
     init(_ index: RemoteIndex, _ tail: Packing.Tail, logStart: Offset) throws(RemoteError) {
         let start: Offset = max(tail.start, logStart)
         (self.start, manifest) = (start, try index.root())
@@ -26,11 +26,13 @@ struct TailMerge {
         var (bytes, deletedEnd): (Int64, Offset) = (
             tail.byteCount, max(tail.start, index.pointer.packing?.firstStart ?? 0)
         )
-        if start > tail.start {
-            try index.forEachSegment(after: tail.start) { segment in
-                if segment.end <= start { (bytes, deletedEnd) = (bytes - segment.byteCount, segment.end) }
-                return segment.end < start
-            }
+        let root: RemoteManifest = try index.root()
+        var deleted: [Extent] = root.pages + root.segments
+        if let page = root.pages.first(where: { $0.end > start }), start > tail.start {
+            deleted += try index.segments(of: page)
+        }
+        for extent in deleted where extent.end > tail.start && extent.end <= start {
+            (bytes, deletedEnd) = (bytes - extent.byteCount, max(deletedEnd, extent.end))
         }
         byteCount = deletedEnd == start ? bytes : nil
         var items: [RemoteItem] = []

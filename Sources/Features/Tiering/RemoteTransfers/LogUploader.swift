@@ -301,9 +301,13 @@ package final class LogUploader {
     }
 
     /// A failed merge does not hold up the partition's restore points, which extend its tail meanwhile.
-    private func finishMerge(_ entry: Entry, _ error: RemoteError?) {
+    private func finishMerge(_ entry: Entry, hadTail: Bool, _ error: RemoteError?) {
         merges.end(entry.partition.key)
         defer { startMerges() }
+        // An application may delete records every few seconds, and each time leave a segment to rewrite.
+        if !hadTail {
+            entry.nextMerge = loop.now.adding(milliseconds: loop.remoteSettings.uploadIntervalMs)
+        }
         guard let error, error.isDataLoss, entries[entry.partition.key] === entry else {
             return conclude(entry, error)
         }
@@ -430,7 +434,7 @@ package final class LogUploader {
     }
 
     private func finish(_ entry: Entry, of order: UploadSource.Order, _ error: RemoteError?) {
-        if order.isMerge { return finishMerge(entry, error) }
+        if order.isMerge { return finishMerge(entry, hadTail: order.previous.manifest?.tail != nil, error) }
         running = (running.count - 1, running.backlogs - (order.isBacklog ? 1 : 0))
         conclude(entry, error)
         startUploads()

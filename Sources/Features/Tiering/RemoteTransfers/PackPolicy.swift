@@ -63,11 +63,11 @@ struct PackPolicy {
     func mustMerge(_ log: RemoteLogState, _ config: LogConfig) -> Bool {
         guard let manifest = log.manifest, let packing = manifest.packing else { return false }
         // A drill leaves its original's packs alone.
-        if let source = image.remote.source(manifest.name.history) {
-            return source.isOwned && packing.tail != nil
-        }
+        let source: RemoteSource? = image.remote.source(manifest.name.history)
+        if source?.isOwned == false { return false }
         if manifest.hasDeletedRecords(before: log.start) { return true }
         guard let tail = packing.tail else { return false }
+        if source != nil { return true }
         let isErased: Bool = tail.oldestPack <= image.remote.erasedPacks[packing.series] ?? -1
         return isErased && !Canary.keepsErasedPacks.isChosen || abs(now.milliseconds - tail.time) >= tailMs
             || tail.byteCount > tailBytesMax * 3 / 4 || !fits(packing, config)

@@ -107,6 +107,15 @@ final class UploadSource: ObjectSource {
         }
     }
 
+    private func hasLocally(_ manifest: RemoteLogState.Manifest) throws(RemoteError) -> Bool {
+        let start: Offset = order.previous.start
+        if try hasLocally(start..<manifest.end, byteCount: manifest.byteCount) { return true }
+        // The first segment may have deleted records.
+        guard order.reader.startOffset <= start, start < manifest.firstEnd else { return false }
+        return try hasLocally(
+            manifest.firstEnd..<manifest.end, byteCount: manifest.byteCount - manifest.firstBytes)
+    }
+
     /// A new or restored replica may lack the tail, and a repaired one may have a gap in it.
     private func mergeBlock(upTo end: Offset, _ objects: RemoteObjects) throws(RemoteError) {
         if hasTail == nil { hasTail = try hasLocally(builder!.end..<end, byteCount: builder!.mergeBytes) }
@@ -137,7 +146,7 @@ final class UploadSource: ObjectSource {
         func make(after index: RemoteIndex?, start: Offset) throws(RemoteError) -> ManifestBuilder {
             try ManifestBuilder(
                 order.partition, after: index, start: start, name: order.name, sizes: order.sizes,
-                now: order.now.timestamp)
+                now: order.now.timestamp, erases: order.isMerge)
         }
         let (previous, localStart) = (order.previous, max(order.previous.start, order.reader.startOffset))
         guard let manifest = previous.manifest, !isOutdated(manifest, localStart: localStart) else {
@@ -164,7 +173,7 @@ final class UploadSource: ObjectSource {
                 }
                 let merges: Bool =
                     order.name.pack == nil
-                    && (manifest.tail != nil || manifest.hasDeletedRecords(before: start))
+                    && (manifest.tail != nil || order.isMerge)
                 guard order.end > manifest.end || start > previous.start || merges else { return nil }
             }
             let builder = try make(after: index, start: start)
@@ -178,9 +187,7 @@ final class UploadSource: ObjectSource {
             guard error.isDataLoss else { throw error }
             if order.isBackup { return try make(after: nil, start: localStart) }
             // One pack has the manifests of many partitions.
-            guard manifest.tail != nil, order.name.pack == nil,
-                try hasLocally(previous.start..<manifest.end, byteCount: manifest.byteCount)
-            else { throw error }
+            guard manifest.tail != nil, order.name.pack == nil, try hasLocally(manifest) else { throw error }
             rebuildCause = error
             return try make(after: nil, start: localStart)
         }
