@@ -42,7 +42,9 @@ struct RemoteController {
             guard schedule.marker == marker else { return [] }
             schedule.fail("the bucket was reset")
             (schedule.marker, schedule.isCollected) = (nil, true)
-            return [.remote(.schedule(schedule))] + image.remote.uploadedPartitions.flatMap(forgetManifest)
+            let uploaded: [TopicIDPartition] = image.remote.uploadedPartitions
+            return image.lossRecords(for: uploaded) + [.remote(.schedule(schedule))]
+                + uploaded.flatMap(forgetManifest)
         case .reportStart(let key, let broker, let start):
             guard var reupload = image.remote.reupload(of: key), reupload.starts[broker] != start,
                 reupload.starts[broker] ?? start < start

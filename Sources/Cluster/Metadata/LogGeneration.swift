@@ -8,7 +8,7 @@ import Vocabulary
 /// derived from the metadata, so no client can change it, and DescribeConfigs returns it as `configName`.
 package struct LogGeneration: Equatable, Sendable, CustomStringConvertible {
     package static let configName: String = "mirror.generation"
-    /// Of a topic without tiering, in a cluster that was never restored or recovered.
+    /// Of a topic that has lost no remote records, in a cluster that was never restored or recovered.
     package static let initial: LogGeneration = LogGeneration("/")
     private static let unsettledSuffix: String = "/unsettled"
 
@@ -19,7 +19,11 @@ package struct LogGeneration: Equatable, Sendable, CustomStringConvertible {
     package init(ofTopic name: String, in image: ClusterImage) {
         let isContinued = !image.remote.sources.isEmpty || image.history?.recoveries ?? 0 > 0
         let history = isContinued ? "\(image.history?.id ?? .zero)" : ""
-        let bucket = image.isTiered(name) ? image.remote.schedule.marker.map { "\($0)" } ?? "unmarked" : ""
+        // Without the counts, the state of tiering is the only sign of a loss. Unlike them, it can return to a value.
+        let bucket: String =
+            image.metadataVersion >= .lossCounts
+            ? image.topic(named: name).flatMap { image.remote.lossCounts[$0.id] }.map { "lost-\($0)" } ?? ""
+            : image.isTiered(name) ? image.remote.schedule.marker.map { "\($0)" } ?? "unmarked" : ""
         let isReuploading =
             image.topic(named: name).map { topic in
                 (0..<topic.partitionCount).contains {
@@ -32,4 +36,19 @@ package struct LogGeneration: Equatable, Sendable, CustomStringConvertible {
 
     /// False while the event can still cost records.
     package var isSettled: Bool { !description.hasSuffix(Self.unsettledSuffix) }
+}
+
+extension MetadataVersion {
+    /// The metadata counts how often each topic's remote records were given up.
+    package static let lossCounts: MetadataVersion = .packedTails
+}
+
+extension ClusterImage {
+    /// The records that change the generations of these partitions' topics. They must precede the loss.
+    package func lossRecords(for keys: [TopicIDPartition]) -> [MetadataRecord] {
+        guard metadataVersion >= .lossCounts else { return [] }
+        return Set(keys.map(\.topic)).sorted().map {
+            .remote(.losses($0, count: (remote.lossCounts[$0] ?? 0) + 1))
+        }
+    }
 }

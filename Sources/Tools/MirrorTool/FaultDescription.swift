@@ -38,7 +38,9 @@ struct FaultDescription {
         case .blocked: "the copy has stopped at an error; run the mirror to see it"
         case .schemaConflict:
             "the copy has stopped at a conflict with the target's schemas; run the mirror to see it"
-        case .missingConfig: "the target does not accept one of its configs; run the mirror to see which"
+        case .missingConfig:
+            "the target does not accept one of its configs; run the mirror to see which. With another cleanup.policy "
+                + "or retention, a promotion can delete records"
         case .divergedSubject:
             "one of its subjects has other versions than on the source; 'mirror promote --dry-run --from SOURCE' names it"
         case .wrongPosition:

@@ -56,6 +56,9 @@ final class MirrorGroups {
         let (atSource, atTarget) = (try list(source), try list(target))
         copied = copied.filter { atSource[$0.key] != nil }
         var groups: [Group] = []
+        // The target's log starts are no later than the source's, and are read only where that matters.
+        let sourceStarts: [TopicPartition: Int64] = target.link.sourceStarts
+        var starts: [TopicPartition: Int64] = [:]
         for names in atSource.keys.sorted().chunks(of: MirrorCluster.itemsPerRequest) {
             // The target is read first, to keep the time between reading the source and committing short.
             let known = names.filter { atTarget[$0] != nil }
@@ -71,7 +74,15 @@ final class MirrorGroups {
                 var changes: Offsets = [:]
                 for (place, offset) in group.offsets {
                     let old = current[name]?[place]
-                    let allowed = offset.following(old, released: released[name]?[place])
+                    var allowed = offset.following(old, released: released[name]?[place])
+                    // Before the log's start, a consumer would reset its position, by default to the end.
+                    if allowed != offset, let held = (allowed ?? old)?.offset, held < sourceStarts[place] ?? 0
+                    {
+                        if starts[place] == nil {
+                            starts[place] = try target.bounds(of: [place])[place]?.lowerBound
+                        }
+                        if let start = starts[place], start > held { allowed = offset.limited(to: start) }
+                    }
                     if allowed != offset { group.heldAt[place] = max(0, (allowed ?? old)?.offset ?? 0) }
                     guard let wanted = allowed?.limited(to: ends[place]!) else { continue }
                     let last = copied[name]?[place]

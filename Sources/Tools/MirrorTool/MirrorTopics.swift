@@ -168,15 +168,29 @@ final class MirrorTopics {
     func updateConfigs(of topics: [Topic]) throws {
         for topic in topics where topic.state == .mirroring && !topic.has(.lostStart) {
             let (set, delete) = try configChanges(of: topic)
-            target.link.faults?.set(
-                MirrorFault(.missingConfig), isPresent: incomplete.contains(topic.name), in: topic.target!.id)
-            if set.isEmpty, delete.isEmpty { continue }
-            let request = AdminRequests.alterTopicConfigs(topic.name, set: set, delete: delete)
-            for result in try target.call(request).responses where result.errorCode != 0 {
-                report.problem(
-                    "topic \(topic.name): cannot copy its configs: \(brokerProblem(.of(result.errorCode), result.errorMessage))"
-                )
+            var refusals: [String] = try alter(topic, set: set, delete: delete)
+            // One config that the target refuses must not keep the others from it.
+            if !refusals.isEmpty, set.count + delete.count > 1 {
+                refusals =
+                    try set.flatMap { try alter(topic, set: [$0], delete: []) }
+                    + delete.flatMap { try alter(topic, set: [], delete: [$0]) }
             }
+            let isMissing: Bool = incomplete.contains(topic.name) || !refusals.isEmpty
+            target.link.faults?.set(MirrorFault(.missingConfig), isPresent: isMissing, in: topic.target!.id)
+            for reason in refusals {
+                report.problem("topic \(topic.name): cannot copy its configs: \(reason)")
+            }
+        }
+    }
+
+    /// - Returns: why the target refused, if it did.
+    private func alter(_ topic: Topic, set: [(name: String, value: String)], delete: [String]) throws
+        -> [String]
+    {
+        if set.isEmpty, delete.isEmpty { return [] }
+        let response = try target.call(AdminRequests.alterTopicConfigs(topic.name, set: set, delete: delete))
+        return response.responses.filter { $0.errorCode != 0 }.map {
+            "\(brokerProblem(.of($0.errorCode), $0.errorMessage))"
         }
     }
 

@@ -175,8 +175,28 @@ struct RemoteControllerTests {
             cluster.image.remote.uploadedPartitions.count == 1 && cluster.image.remote.schedule.marker == 9)
     }
 
-    @Test func `a reset and a restore change a topic's log generation, and a trim does not`() throws {
-        var cluster = try Cluster.tiered(level: .reuploads)
+    @Test func `turning tiering on keeps the log generation, and turning it off never restores one`() throws {
+        var cluster = try Cluster.tiered(level: .lossCounts)
+        try cluster.create(NewTopic(name: "t", assignments: [(0, [1, 2])]))
+        var seen: [LogGeneration] = []
+        for value in ["true", "false", "true", "false"] {
+            let change = ConfigAlteration(
+                resource: .topic("t"),
+                changes: [
+                    ("remote.storage.enable", .set, value), ("remote.log.delete.on.disable", .set, "true"),
+                ])
+            try cluster.run(.incrementalAlterConfigs([change], validateOnly: false))
+            if value == "true" { _ = try cluster.upload(to: 10, after: nil) }
+            seen.append(LogGeneration(ofTopic: "t", in: cluster.image))
+        }
+        #expect(seen[0] == .initial && seen[1] == seen[2] && Set(seen.map(\.description)).count == 3)
+    }
+
+    @Test(arguments: [MetadataVersion.reuploads, .lossCounts])
+    func `a reset and a restore change a topic's log generation, and a trim does not`(level: MetadataVersion)
+        throws
+    {
+        var cluster = try Cluster.tiered(level: level)
         try cluster.createTiered()
         let key = try cluster.key("t")
         func generation(_ topic: String = "t") -> LogGeneration {

@@ -11,6 +11,7 @@ import pytest
 from Support.broker import eventually, needletail
 from Support.clients.librdkafka import Producer
 from Support.clients.registry import send
+from Support.features.backups import GIVE_UP_BUCKET
 from Support.features.mirroring import AUTHORIZED, RunningMirror, bounds, mirror, rows, transactional_producer
 from Support.features.tiering import LATEST, TIERED, numbered, offset, properties, wait_evicted, wait_restore_point
 from Support.releases.stored_data import ARCHIVES
@@ -151,6 +152,30 @@ def test_records_that_a_reset_of_the_bucket_gives_up_stay_until_they_are_trimmed
     assert rows(standby, "t") == rows(source, "t") and status(standby)["t"]["state"] == "mirroring"
 
 
+def test_records_that_tiering_gave_up_stay_although_it_is_on_again(pair):
+    source, standby = pair
+    source.create("t", config=TIERED | KEPT)
+    source.write("t", {0: numbered(30)})
+    mirror(source, standby, "--once")
+    wait_evicted(source, "t")
+    source.tool("topic", "alter", "t", *GIVE_UP_BUCKET)
+    source.tool("topic", "alter", "t", "--config=remote.storage.enable=true")
+    eventually(lambda: bounds(source, "t") == (30, 30), 30)
+    mirror(source, standby, "--once", code=1)
+    assert bounds(standby, "t") == (0, 30) and status(standby)["t"]["faults"] == ["source-lost-start:0"]
+
+
+def test_a_config_that_the_standby_refuses_is_a_fault_and_holds_back_no_other(pair):
+    standby, source = pair
+    standby.tool("config", "set", "--cluster", "log.remote.storage.enable=true")
+    source.create("t")
+    mirror(source, standby, "--once")
+    source.tool("topic", "alter", "t", "--config=cleanup.policy=compact", "--config=max.message.bytes=5000000")
+    mirror(source, standby, "--once", code=1)
+    assert status(standby)["t"]["faults"] == ["missing-config"]
+    assert "max.message.bytes=5000000" in standby.tool("topic", "describe", "t")
+
+
 def test_expired_records_are_no_loss(new_cluster, bucket):
     source = new_cluster(1, properties(f"file://{bucket}") | {"log.retention.check.interval.ms": 3_600_000}).start()
     standby = new_cluster(1).start()
@@ -209,6 +234,22 @@ def test_positions_and_the_deletion_of_input_wait_for_the_results(new_cluster, t
         blocker.abort_transaction(30)
         eventually(lambda: positions() == (4, 4) and bounds(standby, "in") == (4, 5), 30, what="the positions")
         assert standby.values("out") == {0: [b"result"]} and running.errors == ""
+
+
+def test_a_first_position_that_waits_is_within_the_log(new_cluster, tmp_path):
+    source, standby = new_cluster(1).start(), new_cluster(1).start()
+    for topic in "in", "out":
+        source.create(topic, [[1]])
+    source.write("in", {0: numbered(100)})
+    trim(source, "in", 10)
+    with RunningMirror(source, standby, tmp_path):
+        eventually(lambda: "in" in standby.topics() and bounds(standby, "in") == (10, 100), 30)
+        producer = transactional_producer(source, "writer")
+        producer.begin_transaction()
+        producer.produce("out", b"result")
+        assert producer.flush(30) == 0
+        source.commit("g", "in", 50)
+        eventually(lambda: standby.committed("g", "in") == 10, 30)
 
 
 def test_damage_is_shown_without_the_process_that_found_it(new_cluster):

@@ -9,21 +9,23 @@ package final class RemoteImage: Equatable, Sendable {
     package let sources: [RemoteSource]
     /// By series. The packs up to this metadata offset may hold deleted records, so every tail in them must be merged.
     package let erasedPacks: [Int64: Int64]
+    /// How often a topic's remote records were given up. See `LogGeneration`.
+    package let lossCounts: [TopicID: Int64]
 
     init(
         logs: TreeDictionary<TopicIDPartition, RemoteLogState> = .init(),
         reuploads: TreeDictionary<TopicIDPartition, Reupload> = .init(),
         schedule: RestoreSchedule = RestoreSchedule(), sources: [RemoteSource] = [],
-        erasedPacks: [Int64: Int64] = [:]
+        erasedPacks: [Int64: Int64] = [:], lossCounts: [TopicID: Int64] = [:]
     ) {
-        self.erasedPacks = erasedPacks
+        (self.erasedPacks, self.lossCounts) = (erasedPacks, lossCounts)
         (self.logs, self.reuploads, self.schedule, self.sources) = (logs, reuploads, schedule, sources)
     }
 
     @_optimize(none)
     package static func == (a: RemoteImage, b: RemoteImage) -> Bool {
         a.logs == b.logs && a.reuploads == b.reuploads && a.schedule == b.schedule && a.sources == b.sources
-            && a.erasedPacks == b.erasedPacks
+            && a.erasedPacks == b.erasedPacks && a.lossCounts == b.lossCounts
     }
 
     package subscript(key: TopicIDPartition) -> RemoteLogState? { logs.isEmpty ? nil : logs[key] }
@@ -50,6 +52,7 @@ package final class RemoteImage: Equatable, Sendable {
         var records: [RemoteRecord] =
             logs.keys.sorted().map { .log($0, logs[$0]) } + sources.map { .source($0) }
         records += reuploadingPartitions.map { .reupload($0, reuploads[$0]) }
+        records += lossCounts.sorted { $0.key < $1.key }.map { .losses($0, count: $1) }
         if schedule != RestoreSchedule() { records.append(.schedule(schedule)) }
         records += erasedPacks.sorted { $0.key < $1.key }.map {
             .erasedPacks(PackRange(series: $0, last: $1))
@@ -59,8 +62,9 @@ package final class RemoteImage: Equatable, Sendable {
 
     func applying(_ record: RemoteRecord) -> RemoteImage {
         var (logs, reuploads, schedule, sources) = (logs, reuploads, schedule, sources)
-        var erased: [Int64: Int64] = erasedPacks
+        var (erased, losses) = (erasedPacks, lossCounts)
         switch record {
+        case .losses(let topic, let count): losses[topic] = count
         case .erasedPacks(let range): erased.add(range)
         case .log(let key, let state):
             // Tiering was turned off.
@@ -78,7 +82,8 @@ package final class RemoteImage: Equatable, Sendable {
         case .source(let source): sources = sources.filter { $0.history != source.history } + [source]
         }
         return RemoteImage(
-            logs: logs, reuploads: reuploads, schedule: schedule, sources: sources, erasedPacks: erased)
+            logs: logs, reuploads: reuploads, schedule: schedule, sources: sources, erasedPacks: erased,
+            lossCounts: losses)
     }
 
     func removing(_ topic: TopicState) -> RemoteImage {
@@ -89,9 +94,12 @@ package final class RemoteImage: Equatable, Sendable {
             (logs[key], reuploads[key]) = (nil, nil)
             erased.add(packs(of: key))
         }
+        var losses: [TopicID: Int64] = lossCounts
+        losses[topic.id] = nil
         schedule.deletions += 1
         return RemoteImage(
-            logs: logs, reuploads: reuploads, schedule: schedule, sources: sources, erasedPacks: erased)
+            logs: logs, reuploads: reuploads, schedule: schedule, sources: sources, erasedPacks: erased,
+            lossCounts: losses)
     }
 
     /// Fails the attempt in progress if the record invalidates its offsets, or removes a broker that it needs.

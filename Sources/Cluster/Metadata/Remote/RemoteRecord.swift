@@ -25,8 +25,12 @@ package enum RemoteRecord: Hashable, Sendable {
     case reupload(TopicIDPartition, Reupload?)
     /// See `RemoteImage.erasedPacks`.
     case erasedPacks(PackRange)
+    /// See `RemoteImage.lossCounts`.
+    case losses(TopicID, count: Int64)
 
-    private enum Kind: UInt64 { case log = 1, schedule, source, scheduleWithPartial, reupload, erasedPacks }
+    private enum Kind: UInt64 {
+        case log = 1, schedule, source, scheduleWithPartial, reupload, erasedPacks, losses
+    }
 
     func encode(to out: inout FieldWriter) {
         switch self {
@@ -48,6 +52,10 @@ package enum RemoteRecord: Hashable, Sendable {
             out.put(type: Kind.reupload)
             key.encode(to: &out)
             out.put(reupload) { $1.encode(to: &$0) }
+        case .losses(let topic, let count):
+            out.put(type: Kind.losses)
+            out.put(topic)
+            out.put(zigzag: count)
         case .erasedPacks(let range):
             out.put(type: Kind.erasedPacks)
             for value in [range.series, range.last] { out.put(zigzag: value) }
@@ -69,6 +77,7 @@ package enum RemoteRecord: Hashable, Sendable {
             self = .source(source)
         case .reupload:
             self = try .reupload(TopicIDPartition(from: &input), input.optional(Reupload.init(from:)))
+        case .losses: self = try .losses(input.uuid(), count: input.zigzag64())
         case .erasedPacks:
             self = try .erasedPacks(PackRange(series: input.zigzag64(), last: input.zigzag64()))
         }
