@@ -139,13 +139,14 @@ def test_records_that_a_reset_of_the_bucket_gives_up_stay_until_they_are_trimmed
     source.create("t", config=TIERED | KEPT)
     source.write("t", {0: numbered(30)})
     wait_evicted(source, "t")
-    assert ("does not store" in mirror(source, standby, "--once")) == is_old
+    mirror(source, standby, "--once")
     bucket.rename(bucket.with_name("lost"))
     source.tool("cluster", "reset-bucket", "--yes")
     source.write("t", {0: [b"after"]})
     assert bounds(source, "t") == (30, 31) and LOST_START in mirror(source, standby, "status")
     for _ in range(2):
-        assert LOST_START in mirror(source, standby, "--once", code=1) and bounds(standby, "t") == (0, 30)
+        output = mirror(source, standby, "--once", code=1)
+        assert LOST_START in output and ("does not store" in output) == is_old and bounds(standby, "t") == (0, 30)
 
     trim(standby, "t", "end")
     mirror(source, standby, "--once")

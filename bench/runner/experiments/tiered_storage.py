@@ -147,8 +147,9 @@ def tiered_quiet(run: Run, partitions: int = 1000, kib: int = 8, periods: float 
     first deletion. Requests are delayed only for the commands, and the first restore has a tenth of the history.
     """
     def time_commands(case: str) -> None:
+        tiering.wait_restore_point(target.cluster)
         proxy.delay = delay_ms / 1000
-        run.table.add(case, {"restore, s": timed(target.tool, "cluster restore --dry-run")})
+        run.table.add(case, {"restore, s": timed(target.tool, f"cluster restore --dry-run --from={url}")})
         proxy.delay = 0
 
     def counters() -> list[float]:
@@ -156,6 +157,7 @@ def tiered_quiet(run: Run, partitions: int = 1000, kib: int = 8, periods: float 
 
     period, points = 96, set[str]()
     target, bucket, proxy = on_s3(run, 1, 0)
+    url = bucket.url("bench")
     target.tool("config set --cluster remote.storage.upload.interval.ms=1000")
     target.create("slow", partitions, KEPT | {"retention.ms": 2000 * period})
     load = f"produce --topic=slow --like-client --keys=1000000 --linger-ms=250 --rate={partitions * kib * 4 // 3}"
