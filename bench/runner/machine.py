@@ -128,12 +128,16 @@ def device_bytes(directory: Path) -> tuple[int, int]:
 
 
 def fsync_loop(directory: Path, seconds: float, period: float = 0) -> Figures:
+    return latencies(fsync_waits(directory, seconds, period))
+
+
+def fsync_waits(directory: Path, seconds: float, period: float, start: float | None = None) -> list[float]:
     """Durable overwrites of 16 KiB. With a period, each counts from when it was due, as a record does."""
     block, waits = os.urandom(16 << 10), []
     with tempfile.TemporaryFile(dir=directory, buffering=0) as file:
         file.write(block)
         os.fsync(file)
-        start = time.monotonic()
+        start = start or time.monotonic()
         for index in during(seconds):
             due = start + index * period if period else time.monotonic()
             if (early := due - time.monotonic()) > 0:
@@ -141,7 +145,7 @@ def fsync_loop(directory: Path, seconds: float, period: float = 0) -> Figures:
             os.pwrite(file.fileno(), block, 0)
             os.fdatasync(file)
             waits.append(time.monotonic() - due)
-    return latencies(waits)
+    return waits
 
 
 def hardware(directory: Path) -> str:

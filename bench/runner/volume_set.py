@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import Self
 
 from runner import machine
@@ -77,6 +78,14 @@ class VolumeSet:
         """Of durable 16 KiB overwrites, one at a time."""
         self.sync()
         return machine.fsync_loop(self._volumes[0].path, self._run.pick(1, 0.05))
+
+    def replicated_write_latency(self, seconds: float, rate: int) -> Figures:
+        """Of the same writes at a fixed rate, on all volumes at once. Each counts until the slowest has it."""
+        self.sync()
+        start = time.monotonic() + 0.1
+        with ThreadPoolExecutor(len(self._volumes)) as pool:
+            waits = pool.map(lambda volume: machine.fsync_waits(volume.path, seconds, 1 / rate, start), self._volumes)
+            return machine.latencies([max(each) for each in zip(*waits, strict=False)])
 
     def sync(self) -> None:
         for volume in self._volumes:

@@ -46,8 +46,8 @@ def report(run: Run, volumes: VolumeSet, target: Target, measured: tuple[Figures
 
 
 @experiment(12, {"profiles": ["gp3"], "backlog_mib": 1, "seconds": 0.3}, profiles=PROFILES, file_system=MKFS_OPTIONS)
-def volume_backlog(run: Run, profiles: Sequence[str] = tuple(PROFILES), rounds: int = 1, seconds: float = 20,
-                   percent: int = 40, backlog_mib: int = 2048, file_system: str = "xfs",
+def volume_backlog(run: Run, profiles: Sequence[str] = tuple(PROFILES), rounds: int = 1, seconds: float = 40,
+                   percent: int = 40, backlog_mib: int = 2560, file_system: str = "xfs",
                    cluster_warmup: float | None = None) -> None:
     """Producers at a share of a modelled volume's bandwidth, while a consumer drains a backlog from one broker.
     The backlog is evicted from the page cache beforehand. The background's share is what the volume reads.

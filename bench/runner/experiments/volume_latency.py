@@ -52,7 +52,8 @@ def volume_capacity(run: Run, profiles: Sequence[str] = tuple(PROFILES), rounds:
 def volume_latency(run: Run, profiles: Sequence[str] = tuple(PROFILES), rounds: int = 3, seconds: float = 20,
                    rate: int = 50, file_system: str = "xfs", cluster_warmup: float | None = None) -> None:
     """From producer to consumer at a low rate, on three brokers with a modelled volume each.
-    One write is the median of durable 16 KiB overwrites on the same volume, without a broker.
+    A bare write is a durable 16 KiB overwrite without a broker, at the same rate, until all three volumes have it.
+    The last rows divide what fsync adds to a percentile by the same percentile of the bare writes.
     """
     shape = Shape("quiet", f"{seconds * 1000:.0f}ms", run.pick("", "0s"))
     shape.command += f" --rate={rate}"
@@ -60,17 +61,21 @@ def volume_latency(run: Run, profiles: Sequence[str] = tuple(PROFILES), rounds: 
         targets, case = volumes.start(run.sides(KAFKA, CACHING)), volumes.label
         warm_up(run, targets, cluster_warmup, volumes.retention)
         for _ in range(rounds):
-            write_ms, results = volumes.write_latency()["p50 ms"], {}
+            bare, results = volumes.replicated_write_latency(seconds, rate), {}
             for target in run.alternate(targets, 1):
                 with run.attempt(case, target.name), target.topic(shape.partitions) as topic:
-                    results[target.name] = measure(run, target, shape, topic, case)
+                    meter = volumes.meter()
+                    results[target.name] = measure(run, target, shape, topic, case, meter)
+                    operations = meter.operations / meter.seconds / rate
+                    run.table.add(case, {"operations per record and volume": operations}, target.name)
             targets.append(targets.pop(0))
             cached = results[CACHING][0] if CACHING in results else {}
             for side, (measured, saved) in results.items():
                 waits = {name: measured[name] for name in ("p50 ms", "p99 ms") if name in measured}
-                above = {f"{name[:3]} above {CACHING}, in writes": (value - cached[name]) / write_ms
+                above = {f"{name[:3]} above {CACHING}, in writes": (value - cached[name]) / bare[name]
                          for name, value in waits.items() if name in cached and side not in (CACHING, KAFKA)}
-                run.table.add(case, waits | {"one write ms": write_ms} | above, side, saved=saved)
+                writes = {f"bare write, {name}": bare[name] for name in waits if above}
+                run.table.add(case, waits | writes | above, side, saved=saved)
 
 
 def commit_ms(target: Target, seconds: float, is_transactional: bool, pause: float) -> float:
