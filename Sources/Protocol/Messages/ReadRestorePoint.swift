@@ -20,10 +20,16 @@ package struct ReadRestorePointRequest: RequestMessage {
     package var leaseHolder: String? = nil
     package var releasesLease: Bool = false
     package var force: Bool = false
+    package var alsoVerify: [VerifiedPartition] = []
 
     package init() {}
 
-    package init(url: String = "", history: UUID128 = UUID128.zero, point: String = "", topicId: UUID128 = UUID128.zero, partition: Int32 = -1, offset: Int64 = 0, verifyOnly: Bool = false, leaseHolder: String? = nil, releasesLease: Bool = false, force: Bool = false) {
+    package init(
+        url: String = "", history: UUID128 = UUID128.zero, point: String = "",
+        topicId: UUID128 = UUID128.zero, partition: Int32 = -1, offset: Int64 = 0, verifyOnly: Bool = false,
+        leaseHolder: String? = nil, releasesLease: Bool = false, force: Bool = false,
+        alsoVerify: [VerifiedPartition] = []
+    ) {
         self.url = url
         self.history = history
         self.point = point
@@ -34,6 +40,7 @@ package struct ReadRestorePointRequest: RequestMessage {
         self.leaseHolder = leaseHolder
         self.releasesLease = releasesLease
         self.force = force
+        self.alsoVerify = alsoVerify
     }
 
     @_optimize(none)
@@ -45,10 +52,22 @@ package struct ReadRestorePointRequest: RequestMessage {
         self.partition = try readInt32(frame, &at, "ReadRestorePointRequest.partition")
         self.offset = try readInt64(frame, &at, "ReadRestorePointRequest.offset")
         self.verifyOnly = try readBool(frame, &at, "ReadRestorePointRequest.verifyOnly")
-        self.leaseHolder = try readNullableString(frame, &at, flexible: true, "ReadRestorePointRequest.leaseHolder")
+        self.leaseHolder = try readNullableString(
+            frame, &at, flexible: true, "ReadRestorePointRequest.leaseHolder")
         self.releasesLease = try readBool(frame, &at, "ReadRestorePointRequest.releasesLease")
         self.force = try readBool(frame, &at, "ReadRestorePointRequest.force")
-        try skipTags(frame, &at, "ReadRestorePointRequest")
+        var tagsLeft: UInt32 = try readUVarint(frame, &at, "ReadRestorePointRequest")
+        while let tag = try nextTag(frame, &at, &tagsLeft, "ReadRestorePointRequest") {
+            switch tag.number {
+            case 0:
+                self.alsoVerify = try readArray(
+                    frame, &at, version: version, flexible: true, elementSizeMin: 21,
+                    "ReadRestorePointRequest.alsoVerify")
+            default:
+                at = tag.end
+            }
+            try checkEnd(of: tag, at, "ReadRestorePointRequest")
+        }
     }
 
     @_optimize(none)
@@ -57,6 +76,10 @@ package struct ReadRestorePointRequest: RequestMessage {
         size += stringSize(self.url, flexible: true)
         size += stringSize(self.point, flexible: true)
         size += nullableStringSize(self.leaseHolder, flexible: true)
+        if !self.alsoVerify.isEmpty {
+            size += taggedFieldSize(
+                0, byteCount: arraySize(self.alsoVerify, version: version, flexible: true))
+        }
         return size
     }
 
@@ -72,7 +95,44 @@ package struct ReadRestorePointRequest: RequestMessage {
         writeNullableString(self.leaseHolder, out, &at, flexible: true)
         writeBool(self.releasesLease, out, &at)
         writeBool(self.force, out, &at)
-        writeUVarint(0, out, &at)
+        var tags: UInt32 = 0
+        if !self.alsoVerify.isEmpty { tags += 1 }
+        writeUVarint(tags, out, &at)
+        if !self.alsoVerify.isEmpty {
+            writeTag(0, byteCount: arraySize(self.alsoVerify, version: version, flexible: true), out, &at)
+            writeArray(self.alsoVerify, out, &at, version: version, flexible: true)
+        }
+    }
+
+    package struct VerifiedPartition: Message {
+        package var topicId: UUID128 = UUID128.zero
+        package var partition: Int32 = 0
+
+        package init() {}
+
+        package init(topicId: UUID128 = UUID128.zero, partition: Int32 = 0) {
+            self.topicId = topicId
+            self.partition = partition
+        }
+
+        @_optimize(none)
+        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
+            self.topicId = try readUUID(frame, &at, "ReadRestorePointRequest.alsoVerify.topicId")
+            self.partition = try readInt32(frame, &at, "ReadRestorePointRequest.alsoVerify.partition")
+            try skipTags(frame, &at, "ReadRestorePointRequest.alsoVerify")
+        }
+
+        @_optimize(none)
+        package func size(version: Int16) -> Int {
+            return 21
+        }
+
+        @_optimize(none)
+        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
+            writeUUID(self.topicId, out, &at)
+            writeInt32(self.partition, out, &at)
+            writeUVarint(0, out, &at)
+        }
     }
 }
 
@@ -89,10 +149,15 @@ package struct ReadRestorePointResponse: ResponseMessage {
     package var records: [UInt8] = []
     package var abortedTransactions: [AbortedRange] = []
     package var damage: [String] = []
+    package var intactBytes: [Int64] = []
 
     package init() {}
 
-    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, nextOffset: Int64 = -1, byteCount: Int64 = 0, records: [UInt8] = [], abortedTransactions: [AbortedRange] = [], damage: [String] = []) {
+    package init(
+        throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, nextOffset: Int64 = -1,
+        byteCount: Int64 = 0, records: [UInt8] = [], abortedTransactions: [AbortedRange] = [],
+        damage: [String] = [], intactBytes: [Int64] = []
+    ) {
         self.throttleTimeMs = throttleTimeMs
         self.errorCode = errorCode
         self.errorMessage = errorMessage
@@ -101,19 +166,33 @@ package struct ReadRestorePointResponse: ResponseMessage {
         self.records = records
         self.abortedTransactions = abortedTransactions
         self.damage = damage
+        self.intactBytes = intactBytes
     }
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ReadRestorePointResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "ReadRestorePointResponse.errorCode")
-        self.errorMessage = try readNullableString(frame, &at, flexible: true, "ReadRestorePointResponse.errorMessage")
+        self.errorMessage = try readNullableString(
+            frame, &at, flexible: true, "ReadRestorePointResponse.errorMessage")
         self.nextOffset = try readInt64(frame, &at, "ReadRestorePointResponse.nextOffset")
         self.byteCount = try readInt64(frame, &at, "ReadRestorePointResponse.byteCount")
         self.records = try readBytes(frame, &at, flexible: true, "ReadRestorePointResponse.records")
-        self.abortedTransactions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 17, "ReadRestorePointResponse.abortedTransactions")
+        self.abortedTransactions = try readArray(
+            frame, &at, version: version, flexible: true, elementSizeMin: 17,
+            "ReadRestorePointResponse.abortedTransactions")
         self.damage = try readStrings(frame, &at, flexible: true, "ReadRestorePointResponse.damage")
-        try skipTags(frame, &at, "ReadRestorePointResponse")
+        var tagsLeft: UInt32 = try readUVarint(frame, &at, "ReadRestorePointResponse")
+        while let tag = try nextTag(frame, &at, &tagsLeft, "ReadRestorePointResponse") {
+            switch tag.number {
+            case 0:
+                self.intactBytes = try readIntegers(
+                    frame, &at, flexible: true, "ReadRestorePointResponse.intactBytes")
+            default:
+                at = tag.end
+            }
+            try checkEnd(of: tag, at, "ReadRestorePointResponse")
+        }
     }
 
     @_optimize(none)
@@ -123,6 +202,9 @@ package struct ReadRestorePointResponse: ResponseMessage {
         size += bytesSize(self.records, flexible: true)
         size += arraySize(self.abortedTransactions, version: version, flexible: true)
         size += stringsSize(self.damage, flexible: true)
+        if !self.intactBytes.isEmpty {
+            size += taggedFieldSize(0, byteCount: integersSize(self.intactBytes, flexible: true))
+        }
         return size
     }
 
@@ -136,7 +218,13 @@ package struct ReadRestorePointResponse: ResponseMessage {
         writeBytes(self.records, out, &at, flexible: true)
         writeArray(self.abortedTransactions, out, &at, version: version, flexible: true)
         writeStrings(self.damage, out, &at, flexible: true)
-        writeUVarint(0, out, &at)
+        var tags: UInt32 = 0
+        if !self.intactBytes.isEmpty { tags += 1 }
+        writeUVarint(tags, out, &at)
+        if !self.intactBytes.isEmpty {
+            writeTag(0, byteCount: integersSize(self.intactBytes, flexible: true), out, &at)
+            writeIntegers(self.intactBytes, out, &at, flexible: true)
+        }
     }
 
     @_optimize(none)
@@ -157,8 +245,10 @@ package struct ReadRestorePointResponse: ResponseMessage {
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.producerId = try readInt64(frame, &at, "ReadRestorePointResponse.abortedTransactions.producerId")
-            self.firstOffset = try readInt64(frame, &at, "ReadRestorePointResponse.abortedTransactions.firstOffset")
+            self.producerId = try readInt64(
+                frame, &at, "ReadRestorePointResponse.abortedTransactions.producerId")
+            self.firstOffset = try readInt64(
+                frame, &at, "ReadRestorePointResponse.abortedTransactions.firstOffset")
             try skipTags(frame, &at, "ReadRestorePointResponse.abortedTransactions")
         }
 

@@ -1,5 +1,6 @@
 """Quiet partitions, whose uploads share one object for each restore point."""
 
+import json
 import time
 
 import pytest
@@ -42,7 +43,8 @@ def test_packed_records_are_verified_restored_and_taken_over(start, bucket, tmp_
     for number in range(3):
         write_round(cluster, number)
     assert len(contents(bucket, PACKS)) >= 3 and len(contents(bucket)) < PARTITIONS
-    cluster.tool("cluster", "restore", "--verify")
+    verified = json.loads(cluster.tool("cluster", "restore", "--verify", "--json"))
+    assert verified["verifiedBytes"] == verified["remoteBytes"]
     cluster.tool("topic", "restore", "t", "--as", "copy", "--config", "remote.storage.enable=false")
     assert cluster.values("copy") == expected(range(3))
     cluster.crash()
@@ -96,7 +98,7 @@ def test_a_missing_pack_fails_the_verification_and_the_restore(start, bucket, tm
         write_round(cluster, number)
     oldest = min(contents(bucket, PACKS))
     oldest.unlink()
-    assert oldest.name in cluster.tool("cluster", "restore", "--verify", code=1)
+    assert cluster.tool("cluster", "restore", "--verify", code=1).count(oldest.name) >= PARTITIONS
     restored = start(at=tmp_path / "restored")
     assert oldest.name in restored.tool("cluster", "restore", "--from", f"file://{bucket}", "--dry-run", code=1)
 

@@ -27,6 +27,9 @@ final class ReadRestorePointHandler: AnyBrokerHandler {
                 TopicIDPartition(topic: request.topicId, partition: request.partition), Offset(request.offset)
             )
         }
+        order.others = request.alsoVerify.prefix(PointReader.othersMax).map {
+            TopicIDPartition(topic: $0.topicId, partition: $0.partition)
+        }
         reader.read(order) { result in
             var response = ReadRestorePointResponse()
             switch result {
@@ -34,7 +37,9 @@ final class ReadRestorePointHandler: AnyBrokerHandler {
                 (response.errorCode, response.errorMessage) = (error.code.rawValue, error.message)
             case .success(let page):
                 (response.nextOffset, response.byteCount) = (page.next?.value ?? -1, page.byteCount)
-                (response.records, response.damage) = (page.records, page.damage)
+                (response.records, response.damage, response.intactBytes) = (
+                    page.records, page.damage, page.intactBytes
+                )
                 response.abortedTransactions = page.aborted.map {
                     .init(producerId: $0.producerID, firstOffset: $0.firstOffset.value)
                 }

@@ -18,6 +18,8 @@ package final class PointReader {
         /// Nil: only the lease is written or deleted.
         package var position: (partition: TopicIDPartition, offset: Offset)?
         package var verifiesOnly: Bool = false
+        /// Small partitions to verify in parallel.
+        package var others: [TopicIDPartition] = []
         package var leaseHolder: String?
         package var releasesLease: Bool = false
         /// Reads an expired point, and skips the segments that are missing or corrupt.
@@ -34,8 +36,12 @@ package final class PointReader {
         /// With those that were open at the point.
         package var aborted: [AbortedTransaction] = []
         package var damage: [String] = []
+        /// For each of `Order.others`. It is -1 unless the whole partition was read and is intact.
+        package var intactBytes: [Int64] = []
     }
 
+    package static let othersMax: Int = 15
+    private static let otherBytesMax: Int64 = 32 << 20
     private static let pageBytes: Int = 4 << 20
     private static let verifiedSegments: Int = 512
     private static let keepMs: Int64 = 60_000
@@ -76,9 +82,50 @@ package final class PointReader {
             }
             hold(stored, by: lease, isForced: order.isForced, finder) { [self] isHeld in
                 guard isHeld else { return completion(.failure(PointFinder.expiredError)) }
-                read(order, in: stored, finder.steps, completion: completion)
+                var (first, intactBytes, pendingCount): (Page?, [Int64], Int) = (nil, [], 2)
+                let finishOne = {
+                    pendingCount -= 1
+                    guard pendingCount == 0, var page = first else { return }
+                    page.intactBytes = intactBytes
+                    completion(.success(page))
+                }
+                verify(order.others, in: stored) {
+                    intactBytes = $0
+                    finishOne()
+                }
+                read(order, in: stored, finder.steps) { result in
+                    guard case .success(let page) = result else { return completion(result) }
+                    first = page
+                    finishOne()
+                }
             }
         }
+    }
+
+    /// It reports no reason for a failure. The command finds that by verifying the partition alone.
+    private func verify(
+        _ keys: [TopicIDPartition], in stored: StoredPoint, then next: @escaping ([Int64]) -> Void
+    ) {
+        var (intactBytes, pendingCount, budget) = (
+            [Int64](repeating: -1, count: keys.count), 1, Self.otherBytesMax
+        )
+        let finishOne = {
+            pendingCount -= 1
+            if pendingCount == 0 { next(intactBytes) }
+        }
+        for (index, key) in keys.enumerated() {
+            guard let bytes = stored.image.remote[key]?.manifest?.byteCount, bytes <= budget else { continue }
+            (budget, pendingCount) = (budget - bytes, pendingCount + 1)
+            var order = Order()
+            (order.position, order.verifiesOnly) = ((key, 0), true)
+            read(order, in: stored, BucketSteps(io: loop.remote) { _ in finishOne() }) { result in
+                if case .success(let page) = result, page.next == nil, page.damage.isEmpty {
+                    intactBytes[index] = page.byteCount
+                }
+                finishOne()
+            }
+        }
+        finishOne()
     }
 
     private func open(_ order: Order, _ finder: PointFinder, then next: @escaping (StoredPoint?) -> Void) {
