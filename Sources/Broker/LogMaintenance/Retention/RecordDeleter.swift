@@ -108,9 +108,10 @@ package final class RecordDeleter: LoopService {
             }
             (resolved[position].offset, pendingCount) = (end.value, pendingCount + 1)
             let limit = max(deadline, loop.now.adding(milliseconds: Int64(PendingFsync.waitMaxMs)))
-            controller.submit(
-                .remote(.trim(partition.key, partition.leaderEpoch, start: end)), deadline: limit
-            ) {
+            let command: RemoteCommand =
+                loop.remoteTier?.beginDeletion(in: partition, before: end)
+                ?? .trim(partition.key, partition.leaderEpoch, start: end)
+            controller.submit(.remote(command), deadline: limit) {
                 errors[position] = $0.error.map { $0.code == .notController ? .requestTimedOut : $0.code }
                 finishOne()
             }

@@ -13,40 +13,10 @@ package final class LogUploader {
     /// Receives the remote log that ends at the offset, or why there will be none soon.
     package typealias CutCompletion = (Result<RemoteLogState, MetadataError>) -> Void
 
-    private final class Entry {
-        let partition: Partition
-        let epoch: LeaderEpoch
-        /// Queued, uploading, or waiting for a retry.
-        var isBusy: Bool = false
-        /// Records before this offset do not wait for a full segment.
-        var dueEnd: Offset = 0
-        var dirtySince: Instant?
-        /// Nothing after the offset is uploaded until the remote log has reached it.
-        var cut: (end: Offset, completion: CutCompletion)?
-        /// The log's start when the cut's upload began. Retention moves it only if it cannot wait.
-        var startAtCut: Offset = Offset(.max)
-        var hold: RetentionHold = RetentionHold()
-        /// The version of a compacted log that was last compared with its backup.
-        var compared: (cuts: Int, start: Offset) = (-1, 0)
-        /// A compaction has interrupted the last upload, and must not interrupt the next.
-        var wasOvertaken: Bool = false
-        /// Since the last upload, an attempt has found an earlier object missing or corrupt.
-        var hasLostObjects: Bool = false
-        var failures: (count: Int, reason: String) = (0, "")
-        /// The manifest of the last upload, unless another was tried since: see `Manifest.directlyFollows`.
-        var lastManifest: ObjectName?
-        /// Of the last DeleteRecords. Another would force the merge of every tail that shares a pack with this one.
-        var deletionTime: Instant?
-        var nextMerge: Instant = Instant(nanoseconds: 0)
-
-        var isUploadingCut: Bool { cut != nil && startAtCut != Offset(.max) }
-
-        init(_ partition: Partition, epoch: LeaderEpoch) { (self.partition, self.epoch) = (partition, epoch) }
-    }
+    private typealias Entry = UploadEntry
 
     private static let uploadsMax: Int = 64
     private static let backlogUploadsMax: Int = 16
-    private static let backlogSegments: Int = 2
     /// A restore point does not wait for a partition that has failed more often in a row.
     private static let cutFailuresMax: Int = 2
 
@@ -91,13 +61,28 @@ package final class LogUploader {
         {
             (entry.dueEnd, entry.dirtySince) = (partition.highWatermark, nil)
         }
+        entry.packs.observe(
+            uploadedEnd: partition.tier.log?.end ?? 0, at: loop.now, tailMs: loop.packPolicy.tailMs)
         advance(entry)
         guard needsMerge(entry) else { return }
         merges.add(partition.key)
         startMerges()
     }
 
-    package func noteDeletion(in partition: Partition) { entry(for: partition)?.deletionTime = loop.now }
+    package func noteDeletion(in partition: Partition) {
+        entry(for: partition)?.packs.noteDeletion(at: loop.now)
+    }
+
+    /// For DeleteRecords. A mirror follows its source's retention with it, which must not cost the partition its packs.
+    package func beginDeletion(in partition: Partition, before start: Offset) -> RemoteCommand {
+        let (key, epoch, log) = (partition.key, partition.leaderEpoch, partition.tier.log ?? RemoteLogState())
+        if start > max(log.start, entry(for: partition)?.packs.releasedEnd ?? 0) {
+            noteDeletion(in: partition)
+        } else if log.manifest?.packing != nil {
+            return .expire(key, epoch, start: start)
+        }
+        return .trim(key, epoch, start: start)
+    }
 
     /// For followers too.
     package func advanceReupload(of partition: Partition) { reuploads.advance(partition) }
@@ -158,7 +143,7 @@ package final class LogUploader {
     private func packMember(for entry: Entry, _ policy: PackPolicy) -> PackWriter.Member? {
         let (partition, log) = (entry.partition, entry.partition.tier.log ?? RemoteLogState())
         guard !entry.isBusy, isCurrent(entry), !reuploads.isPending(for: partition),
-            entry.deletionTime.map({ loop.now.milliseconds(since: $0) >= policy.tailMs }) ?? true,
+            entry.packs.allowsPacking(at: loop.now, tailMs: policy.tailMs),
             let config = topics[partition.topicID]?.config.log, policy.series(for: config) != nil,
             let reader = partition.reader, let end = entry.cut?.end,
             case let from = log.manifest?.end ?? max(log.start, reader.startOffset),
@@ -248,8 +233,7 @@ package final class LogUploader {
         if entry.isBusy { return }
         let log = partition.tier.log ?? RemoteLogState()
         let uploaded = log.manifest?.end ?? max(log.start, reader.startOffset)
-        let isOutdated: Bool =
-            log.manifest.map { self.isOutdated($0, start: log.start, entry, reader) } ?? false
+        let isOutdated: Bool = entry.isOutdated(log, reader, uploads: uploads(partition))
         if entry.cut != nil, partition.tier.logStart > entry.startAtCut,
             !Canary.trimsDuringRestorePoint.isChosen
         {
@@ -265,20 +249,12 @@ package final class LogUploader {
             return partition.tier.holdCompaction(entry.cut != nil)
         }
         entry.isBusy = true
-        if isBacklog(entry, upTo: end) { backlogQueue.append(entry) } else { queue.append(entry) }
-        startUploads()
-    }
-
-    /// Whether the manifest must be replaced even without new records.
-    private func isOutdated(
-        _ manifest: RemoteLogState.Manifest, start: Offset, _ entry: Entry, _ reader: LogReader
-    ) -> Bool {
-        let isTrimmed: Bool = start >= manifest.firstEnd
-        guard manifest.tail != nil else {
-            return isTrimmed || manifest.isBackup && entry.compared != (reader.cutCount, reader.startOffset)
+        if entry.isBacklog(upTo: end, segmentBytes: segmentBytes) {
+            backlogQueue.append(entry)
+        } else {
+            queue.append(entry)
         }
-        // The next pack drops the deleted segments at no cost.
-        return isTrimmed && (entry.isUploadingCut || !uploads(entry.partition))
+        startUploads()
     }
 
     private func needsMerge(_ entry: Entry) -> Bool {
@@ -322,15 +298,6 @@ package final class LogUploader {
         advance(entry)
     }
 
-    private func isBacklog(_ entry: Entry, upTo end: Offset) -> Bool {
-        guard let reader = entry.partition.reader else { return false }
-        let manifest = entry.partition.tier.log?.manifest
-        let isRewritten = manifest?.isBackup == true && entry.compared.cuts != reader.cutCount
-        let from = max(isRewritten ? 0 : manifest?.end ?? 0, reader.startOffset)
-        return from < end
-            && reader.byteCount(from: from, bound: end) > Self.backlogSegments * segmentBytes
-    }
-
     private var segmentBytes: Int { loop.uploadSizes.segmentBytes }
 
     private func startUploads() {
@@ -371,29 +338,11 @@ package final class LogUploader {
         }.advance()
     }
 
-    /// Nil while a new leader's high watermark may be below that of its predecessor.
     private func order(for entry: Entry, isBacklog: Bool) -> UploadSource.Order? {
-        let (partition, previous) = (entry.partition, entry.partition.tier.log ?? RemoteLogState())
-        guard let bounds = try? partition.bounds(currentEpoch: entry.epoch), !bounds.isBehindItsPast,
-            bounds.highWatermark >= previous.requiredEnd, reuploads.obstacle(for: partition) == nil,
-            let history = loop.image.history, let config = topics[partition.topicID]?.config.log
+        guard reuploads.obstacle(for: entry.partition) == nil,
+            let config = topics[entry.partition.topicID]?.config.log
         else { return nil }
-        let sizes: RemoteSizes = loop.uploadSizes
-        let isBackup = previous.manifest?.isBackup ?? config.cleanupCompact
-        var end = entry.cut?.end ?? bounds.highWatermark
-        let isDue =
-            previous.end < entry.dueEnd || previous.manifest == nil
-            || bounds.reader.hasSegment(from: previous.end, to: end, sizes)
-        if !isBackup, !isDue || !uploads(partition) { end = previous.end }
-        return UploadSource.Order(
-            partition: partition.key, reader: bounds.reader, previous: previous, isBackup: isBackup,
-            isBacklog: isBacklog, end: end,
-            dueEnd: entry.dueEnd,
-            name: ObjectName(
-                history: history.id, metadataOffset: loop.image.lastOffset.value, leaderEpoch: entry.epoch,
-                nonce: entry.lastManifest.flatMap { $0 == previous.manifest?.name ? $0.nonce : nil }
-                    ?? random.next()),
-            sizes: sizes, producerExpirationMs: config.producerIDExpirationMs, now: loop.turn.now)
+        return entry.order(config, uploads: uploads(entry.partition), isBacklog: isBacklog, on: loop, &random)
     }
 
     private func commit(

@@ -84,15 +84,6 @@ struct PackPolicy {
 }
 
 extension ControlEnvironment {
-    /// A segment uses at most a second of the rate limit.
-    var uploadSizes: RemoteSizes {
-        var sizes: RemoteSizes = remote.storage.sizes
-        sizes.segmentBytes = min(sizes.segmentBytes, Int(remoteSettings.copyBytesPerSecond))
-        sizes.blockBytes = min(sizes.blockBytes, sizes.segmentBytes)
-        if !remoteSettings.retainsPoints { sizes.chunkBytes = nil }
-        return sizes
-    }
-
     var packPolicy: PackPolicy {
         PackPolicy(
             image, sizes: uploadSizes, uploadIntervalMs: remoteSettings.uploadIntervalMs,

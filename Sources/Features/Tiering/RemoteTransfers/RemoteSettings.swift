@@ -1,7 +1,10 @@
+import BrokerRuntime
 import Configuration
 import CoreProperties
 import Metadata
 import RemoteLog
+import RemoteReads
+import Replicas
 
 /// The broker's properties for tiered storage.
 package struct RemoteSettings {
@@ -37,5 +40,16 @@ package struct RemoteSettings {
 
     package func backoffMs(afterFailures count: Int) -> Int64 {
         min(100 << min(count, 20), max(taskIntervalMs, 1000))
+    }
+}
+
+extension ControlEnvironment {
+    /// A segment uses at most a second of the rate limit.
+    var uploadSizes: RemoteSizes {
+        var sizes: RemoteSizes = remote.storage.sizes
+        sizes.segmentBytes = min(sizes.segmentBytes, Int(remoteSettings.copyBytesPerSecond))
+        sizes.blockBytes = min(sizes.blockBytes, sizes.segmentBytes)
+        if !remoteSettings.retainsPoints { sizes.chunkBytes = nil }
+        return sizes
     }
 }

@@ -135,9 +135,12 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
 
     func trim(_ partition: Partition, to start: Offset) { retention.trim(partition, to: start) }
 
+    func beginDeletion(in partition: Partition, before start: Offset) -> RemoteCommand {
+        uploader.beginDeletion(in: partition, before: start)
+    }
+
     func holdDeletion(in partition: Partition, until deadline: Instant) -> (() -> Bool)? {
-        uploader.noteDeletion(in: partition)
-        return cut.holdDeletion(in: partition, until: deadline)
+        cut.holdDeletion(in: partition, until: deadline)
     }
 
     func hasCheckedSegments(of partition: Partition) -> Bool { fileCheck.hasPassed(partition) }
