@@ -3,6 +3,7 @@ import Configuration
 import HashTreeCollections
 import Messages
 import Metadata
+import Partitions
 import Requests
 import Vocabulary
 
@@ -40,13 +41,15 @@ final class ConfigDescription {
     typealias Described = DescribeConfigsResponse.DescribeConfigsResourceResult
 
     private let view: ClusterView
+    private let topology: Topology
     private let logLevel: RootLogger.Level
     private let configs: EffectiveConfigs
     private let request: DescribeConfigsRequest
     private var common = [ConfigResource.Kind: [Described]]()
     private lazy var topics = TopicConfigAnswers(configs) { [request] in Self.described($0, $0.value, request) }
 
-    init(_ view: ClusterView, logLevel: RootLogger.Level, _ request: DescribeConfigsRequest) {
+    init(_ view: ClusterView, _ topology: Topology, logLevel: RootLogger.Level, _ request: DescribeConfigsRequest) {
+        self.topology = topology
         self.logLevel = logLevel
         self.view = view
         configs = view.configs
@@ -73,7 +76,8 @@ final class ConfigDescription {
         else { return [] }
         var described = Described()
         described.name = LogGeneration.configName
-        described.value = LogGeneration(ofTopic: resource.name, in: view.image).description
+        let hasLostStart: Bool = topology.topic(named: resource.name)?.partitions.contains { $0?.startsAfterLoss == true } ?? false
+        described.value = LogGeneration(ofTopic: resource.name, in: view.image, hasLostStart: hasLostStart).description
         (described.readOnly, described.configSource) = (true, ConfigSource.default.rawValue)
         return [described]
     }

@@ -31,7 +31,8 @@ struct DescribeConfigsHandler: APIHandler {
 
     func handle(_ request: Request, _ reply: Reply<Response>) {
         let description = ConfigDescription(
-            loop.view(for: reply.context), logLevel: loop.broker.rootLogger.level, request)
+            loop.view(for: reply.context), loop.broker.topology.current(),
+            logLevel: loop.broker.rootLogger.level, request)
         reply.send(Response(results: DescribedResource.all(in: request).map { description.describe($0) }))
     }
 }

@@ -39,6 +39,8 @@ package final class Partition: Sendable {
     private let isChanged: Atomic<Bool> = Atomic(false)
     private let isUnsettled: Atomic<Bool> = Atomic(false)
     private let fetcherIndex: Atomic<Int8> = Atomic(0)
+    /// The log's start, if it was opened without its first segments.
+    private let startAfterLoss: Atomic<Int64> = Atomic(-1)
     private let topicTraffic: LazyReference<TrafficCounters> = LazyReference()
     private let shard: LazyReference<ShardStatus> = LazyReference()
 
@@ -82,6 +84,16 @@ package final class Partition: Sendable {
         var state = ReplicaState(highWatermark: 0, durable: 0, writeCaching: false, inSyncMin: 1)
         _ = state.takeOffline(reason, .kafkaStorageError)
         self.init(id, topicID, disk, state, nil, ReplicaLog(nil, writeCaching: false))
+    }
+
+    package func noteLostSegments(before start: Offset) {
+        startAfterLoss.store(start.value, ordering: .relaxed)
+    }
+
+    /// Missing segment files have set the log's start, and no deletion has moved it since.
+    package var startsAfterLoss: Bool {
+        let start: Int64 = startAfterLoss.load(ordering: .relaxed)
+        return start >= 0 && start == tier.logStart.value
     }
 
     // MARK: - Locks

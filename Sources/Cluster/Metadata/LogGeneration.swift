@@ -16,7 +16,8 @@ package struct LogGeneration: Equatable, Sendable, CustomStringConvertible {
 
     package init(_ text: String) { description = text }
 
-    package init(ofTopic name: String, in image: ClusterImage) {
+    /// - Parameter hasLostStart: a local replica starts after segment files that are missing.
+    package init(ofTopic name: String, in image: ClusterImage, hasLostStart: Bool = false) {
         let isContinued = !image.remote.sources.isEmpty || image.history?.recoveries ?? 0 > 0
         let history = isContinued ? "\(image.history?.id ?? .zero)" : ""
         // Without the counts, the state of tiering is the only sign of a loss. Unlike them, it can return to a value.
@@ -30,7 +31,7 @@ package struct LogGeneration: Equatable, Sendable, CustomStringConvertible {
                     image.remote.reupload(of: TopicIDPartition(topic: topic.id, partition: $0)) != nil
                 }
             } ?? false
-        let isUnsettled = isReuploading || image.remote.schedule.restoring != nil
+        let isUnsettled = hasLostStart || isReuploading || image.remote.schedule.restoring != nil
         description = "\(history)/\(bucket)\(isUnsettled ? Self.unsettledSuffix : "")"
     }
 

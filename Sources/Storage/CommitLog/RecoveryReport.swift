@@ -48,6 +48,8 @@ package struct RecoveryReport: Equatable, Sendable {
     package var mayHaveLostWrites: Bool = false
     /// Valid batches that followed missing bytes, and were truncated with them.
     package var droppedBatches = 0
+    /// The log starts later than it did, because its first segments are missing.
+    package var hasLostStart: Bool = false
     package var rebuiltIndexes = 0
     package var ignoredSnapshots = 0
     package var removedFiles: [String] = []

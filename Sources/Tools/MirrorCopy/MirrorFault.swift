@@ -10,6 +10,8 @@ package struct MirrorFault: Hashable, Sendable, CustomStringConvertible {
         case lostEnd = "source-lost-end"
         /// The source's topic was deleted or re-created.
         case replaced = "source-replaced"
+        /// The copy starts later than the source's log.
+        case lacksStart = "target-lacks-start"
         /// An error that retries do not solve.
         case blocked
         case schemaConflict = "schema-conflict"

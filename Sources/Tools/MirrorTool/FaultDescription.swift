@@ -28,7 +28,7 @@ struct FaultDescription {
             "stop the topic's clients, run 'needletail mirror promote \(topic) --force --from SOURCE'"
         return switch kind {
         case .lostStart:
-            "the source lacks its oldest records after a restore, a recovery or a change of its bucket, so the target "
+            "the source lacks its oldest records after a restore, a recovery, or a loss of its bucket or files, so the target "
                 + "keeps them and the copy has stopped. To copy them back, \(promote), delete the topic on the source, "
                 + "and mirror it in the other direction; first \(manual). To give them up, trim or delete the topic on the target"
         case .lostEnd:
@@ -39,8 +39,11 @@ struct FaultDescription {
         case .schemaConflict:
             "the copy has stopped at a conflict with the target's schemas; run the mirror to see it"
         case .missingConfig:
-            "the target does not accept one of its configs; run the mirror to see which. With another cleanup.policy "
-                + "or retention, a promotion can delete records"
+            "the target does not accept one of its configs; run the mirror to see which. If that is cleanup.policy, "
+                + "the mirror has turned retention and compaction off; set them again once the policy is right"
+        case .lacksStart:
+            "the target lacks older records that the source has; delete the topic on the target to copy it again, "
+                + "or trim the source too"
         case .divergedSubject:
             "one of its subjects has other versions than on the source; 'mirror promote --dry-run --from SOURCE' names it"
         case .wrongPosition:

@@ -22,9 +22,10 @@ final class MirrorACLs {
         )
     }
 
+    /// - Parameter keepsRemoved: the source may have lost the ACLs that it lacks, so the target keeps them for now.
     /// - Returns: how many ACLs the target lacked.
     @discardableResult
-    func copy(validateOnly: Bool = false) throws -> Int {
+    func copy(validateOnly: Bool = false, keepsRemoved: Bool = false) throws -> Int {
         guard let wanted = try describe(source), wanted != copied ?? [] else { return 0 }
         guard let current = try describe(target) else {
             throw MirrorError(
@@ -45,7 +46,15 @@ final class MirrorACLs {
         {
             try change { try $0.create(bindings) }
         }
-        for bindings in (copied ?? []).subtracting(wanted).sorted().chunks(of: 500) {
+        let removed: Set<ACLBinding> = (copied ?? []).subtracting(wanted)
+        if keepsRemoved, !removed.isEmpty {
+            report.notCopied(
+                "the source has none of the mirrored topics, so the target keeps the ACLs that the source no longer has"
+            )
+            copied = wanted.union(removed)
+            return missing.count
+        }
+        for bindings in removed.sorted().chunks(of: 500) {
             try change { try $0.delete(bindings.map { ACLFilter(exactly: $0) }) }
         }
         copied = wanted

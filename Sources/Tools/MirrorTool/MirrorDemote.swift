@@ -110,7 +110,7 @@ struct MirrorDemote: ParsableCommand {
     private func select(_ link: MirrorLink) throws -> [MirrorInventory.Topic] {
         let filter = try NameFilter(included: topics, excluded: excludeTopic)
         let related = try MirrorInventory(link, selecting: filter).topics.filter {
-            $0.source != nil && ($0.isOriginal && !$0.isMirror || $0.hasSameSourceCluster && !$0.isRecreated)
+            $0.isOriginal && !$0.isMirror || $0.hasOriginal
         }
         if let pattern = filter.unmatched(by: related.map(\.name)).first {
             throw MirrorError("no topic that was mirrored between these clusters matches '\(pattern)'")
@@ -155,7 +155,7 @@ struct MirrorDemote: ParsableCommand {
             demotion.truncations[prefix.place.partition] = (Offset(prefix.end), LeaderEpoch(epoch.value + 1))
         }
         let configs = [
-            (MirrorConfig.source, topic.targetConfigs[MirrorConfig.source]?.value ?? topic.origin),
+            (MirrorConfig.source, topic.targetConfigs[MirrorConfig.source]?.value ?? "\(topic.origin)"),
             (MirrorConfig.demotion, demotion.description),
             (MirrorConfig.endOffsets, prefixes.map { "\($0.end)" }.joined(separator: ",")),
         ]

@@ -34,7 +34,7 @@ struct MirrorInventory {
         let sourceConfigs: [String: MirrorCluster.Config]
         let targetConfigs: [String: MirrorCluster.Config]
         /// The value that `mirror.source` must have.
-        let origin: String
+        let origin: MirrorOrigin
         /// The target's topic is or was a mirror of the source cluster.
         let hasSameSourceCluster: Bool
         /// The source's topic is a promoted mirror of the target's.
@@ -70,8 +70,11 @@ struct MirrorInventory {
             guard source != nil, hasSameSourceCluster, let stored = MirrorInventory.origin(in: targetConfigs)
             else { return false }
             // A source that had no topic ids may have been upgraded since.
-            return stored != origin && !stored.hasSuffix("/")
+            return stored.topic != origin.topic && !stored.topic.isEmpty
         }
+
+        /// The source has the original of the target's topic.
+        var hasOriginal: Bool { source != nil && hasSameSourceCluster && !isRecreated }
 
         /// On either cluster.
         var isCompacted: Bool { Self.compacts(sourceConfigs) || Self.compacts(targetConfigs) }
@@ -109,6 +112,11 @@ struct MirrorInventory {
     /// Sorted by name.
     private(set) var topics: [Topic]
     let sourceHasSchemas: Bool
+    /// The clusters that the topics were copied from, and that the source was restored from.
+    let formerSources: [String]
+    /// The target has mirrors, and the source has none of their originals, as between its rebuilding and its restore.
+    var isSourceEmpty: Bool { hasMirrors && !topics.contains(where: \.hasOriginal) }
+    private let hasMirrors: Bool
 
     /// Kafka's own state, also where its Metadata does not call it internal.
     private static let internalNames: Set<String> = [
@@ -138,7 +146,9 @@ struct MirrorInventory {
         var targetConfigs = try target.configs(of: selected(targetView))
         func copiesOfTarget(_ config: String) -> [ExactText] {
             guard let id = targetView.clusterID, id != sourceView.clusterID else { return [] }
-            return sourceConfigs.filter { $0.value[config]?.value.hasPrefix(id + "/") == true }.keys.sorted()
+            return sourceConfigs.filter { name, configs in
+                configs[config].map { MirrorOrigin($0.value).isIn(targetView, name: name) } ?? false
+            }.keys.sorted()
         }
         let reversed = copiesOfTarget(MirrorConfig.source)
         if let name = reversed.first, copiesOfTarget(MirrorConfig.promoted).isEmpty {
@@ -150,20 +160,23 @@ struct MirrorInventory {
         for name in reversed { (sourceConfigs[name], targetConfigs[name]) = (nil, nil) }
         sourceHasSchemas = sourceView.topics[TopicName.schemas] != nil
         let cluster = sourceView.clusterID ?? ""
+        let origins: [ExactText: MirrorOrigin] = targetConfigs.compactMapValues(Self.origin)
+        let clusters = Set(origins.filter { $1.isIn(sourceView, name: $0) }.values.map(\.cluster))
+        formerSources = clusters.subtracting([cluster]).sorted()
+        hasMirrors = targetConfigs.values.contains { $0[MirrorConfig.source] != nil }
         topics = Set(sourceConfigs.keys).union(targetConfigs.keys).sorted().compactMap { name in
             let from = sourceConfigs[name] == nil ? nil : sourceView.topics[name]
             var topic = Topic(
                 name: name.text, source: from,
                 target: targetConfigs[name] == nil ? nil : targetView.topics[name],
                 sourceConfigs: sourceConfigs[name] ?? [:], targetConfigs: targetConfigs[name] ?? [:],
-                origin: Self.origin(of: from, in: sourceView),
-                hasSameSourceCluster: Self.origin(in: targetConfigs[name] ?? [:])?.hasPrefix(cluster + "/")
-                    ?? false)
+                origin: MirrorOrigin(of: from, in: sourceView),
+                hasSameSourceCluster: origins[name].map { clusters.contains($0.cluster) } ?? false)
             topic.isOriginal =
-                topic.target.map {
-                    topic.sourceConfigs[MirrorConfig.promoted]?.value
-                        == "\(targetView.clusterID ?? "")/\($0.id)"
-                } ?? false
+                topic.sourceConfigs[MirrorConfig.promoted].map {
+                    MirrorOrigin($0.value).hasID(of: topic.target)
+                }
+                ?? false
             guard let state = Self.state(of: topic, hasSource: link.hasSource) else {
                 return nil
             }
@@ -182,11 +195,6 @@ struct MirrorInventory {
         }
     }
 
-    /// The value of `mirror.source` in a copy of the source's topic.
-    static func origin(of topic: ClusterView.Topic?, in view: ClusterView) -> String {
-        "\(view.clusterID ?? "")/\(topic.flatMap { $0.id == .zero ? nil : "\($0.id)" } ?? "")"
-    }
-
     /// Waits until the target shows the topics and partitions that were just created.
     /// - Parameter failedCount: how many new topics were not created.
     static func settled(_ link: MirrorLink, selecting filter: NameFilter, failedCount: Int) throws
@@ -202,8 +210,8 @@ struct MirrorInventory {
         return try MirrorInventory(link, selecting: filter)
     }
 
-    private static func origin(in configs: [String: MirrorCluster.Config]) -> String? {
-        (configs[MirrorConfig.source] ?? configs[MirrorConfig.promoted])?.value
+    private static func origin(in configs: [String: MirrorCluster.Config]) -> MirrorOrigin? {
+        (configs[MirrorConfig.source] ?? configs[MirrorConfig.promoted]).map { MirrorOrigin($0.value) }
     }
 
     /// - Returns: nil for a topic that has nothing to do with this source.
@@ -214,7 +222,9 @@ struct MirrorInventory {
         if isOfCluster, !topic.isMirror { return .promoted }
         guard let source = topic.source else {
             return isOfCluster
-                ? .refused("the source no longer has it; delete it on the target, or promote it with --force")
+                ? .refused(
+                    "the source no longer has it, so the target may have the only copy; restore the source, promote the copy with --force, or delete it on the target"
+                )
                 : nil
         }
         if source.partitions.isEmpty {
@@ -228,9 +238,7 @@ struct MirrorInventory {
         }
         guard isOfCluster else {
             let what =
-                topic.isMirror
-                ? "a mirror of another cluster, which may be the only copy if the source was restored under a new id"
-                : "other data"
+                topic.isMirror ? "a mirror of another cluster, which may be the only copy" : "other data"
             return .refused(
                 "the target has a topic of that name with \(what); check the addresses, then skip it with --exclude-topic or delete it on the target"
             )

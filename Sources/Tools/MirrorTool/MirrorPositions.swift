@@ -145,7 +145,8 @@ final class MirrorPositions {
             let request = AdminRequests.describeTopicConfigs(names, keys: [MirrorConfig.source])
             for result in try target.call(request, versions: 1...4).results {
                 guard let topic = view.topics[result.resourceName],
-                    result.configs.first?.value == MirrorInventory.origin(of: topic, in: view)
+                    let origin = result.configs.first?.value.map(MirrorOrigin.init),
+                    origin == MirrorOrigin(of: topic, in: view) || origin.hasID(of: topic)
                 else { continue }
                 places.formUnion(view.partitions(of: result.resourceName))
             }

@@ -112,8 +112,8 @@ struct MirrorPromote: ParsableCommand {
         showFaults(of: inventory, report)
         let mirrors = known.filter(\.isMirror)
         let clusters = Set(
-            mirrors.map { $0.targetConfigs[MirrorConfig.source]!.value.prefix { $0 != "/" } })
-        if all, clusters.count > 1 {
+            mirrors.map { MirrorOrigin($0.targetConfigs[MirrorConfig.source]!.value).cluster })
+        if all, !link.hasSource, clusters.count > 1 {
             throw MirrorError(
                 "the mirrors have \(clusters.count) source clusters; name the topics instead of --all")
         }
@@ -171,6 +171,8 @@ struct MirrorPromote: ParsableCommand {
         try comparison.checkPromoted(inventory.topics.filter { $0.state == .promoted })
         try requireNoProblems(report)
         try SourceLossCheck(link, store: faults).review(&inventory)
+        // With --force, another cleanup policy would delete records that the source keeps.
+        if !dryRun { try topics.updateConfigs(of: inventory.topics.filter(topics.hasOtherPolicy)) }
         // Also where the source has lost its oldest records, so that the target ends up with both those and the newest.
         link.copy(inventory.mirrored)
         try link.catchUp(every: 5000) { report.progress(link.copier, groupCount: 0) }

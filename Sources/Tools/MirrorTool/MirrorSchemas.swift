@@ -329,7 +329,10 @@ final class MirrorSchemas {
     /// Nil if one registry is a mirror of the other.
     private func findSeparateRegistry() throws -> MirrorInventory.Topic? {
         let origin = try source.configs(of: [TopicName.schemas]).values.first?[MirrorConfig.source]
-        isReversed = try origin?.value.hasPrefix("\(target.metadata().clusterID ?? "")/") == true
+        isReversed =
+            try origin.map {
+                try MirrorOrigin($0.value).isIn(target.metadata(), name: TopicName.schemas.exact)
+            } ?? false
         let found =
             isReversed ? nil : try MirrorInventory(link, selecting: Self.registryFilter()).topics.first
         guard isReversed || found != nil else {

@@ -50,6 +50,11 @@ final class MirrorSession {
                 "the source has no topic ids, so a topic that is re-created there is detected only by its records"
             )
         }
+        for cluster in inventory.formerSources {
+            report.warnOnce(
+                "the source was restored from cluster \(cluster), which the target's topics were copied from; the mirror continues them"
+            )
+        }
         // A mirror whose source topic has changed is reported in each pass, and must not keep the others from resuming.
         var problems = inventory.topics.filter {
             $0.source != nil && $0.target != nil && !$0.hasSameSourceCluster
@@ -135,7 +140,7 @@ final class MirrorSession {
         try reporting { try losses.review(&inventory) }
         // After the last promotion the target's ACLs are the operator's. A new topic must not precede its ACLs.
         if inventory.topics.isEmpty || inventory.topics.contains(where: { $0.state != .promoted }) {
-            guard try reporting({ try acls?.copy() ?? 0 }) != nil else {
+            guard try reporting({ try acls?.copy(keepsRemoved: inventory.isSourceEmpty) ?? 0 }) != nil else {
                 copyRecords(of: inventory)
                 return inventory
             }
@@ -177,8 +182,9 @@ final class MirrorSession {
             faults.set(MirrorFault(.replaced), isPresent: topic.source == nil || topic.isRecreated, in: id)
             faults.set(MirrorFault(.schemaConflict), isPresent: schemaRefusals[topic.name] != nil, in: id)
             guard topic.state == .mirroring else { continue }
-            for fault in FaultDescription.all(faults.faults(of: id), of: topic.name) where fault.kind.isLoss {
-                report.problem(fault.message)
+            for fault in FaultDescription.all(faults.faults(of: id), of: topic.name) {
+                if fault.kind.isLoss { report.problem(fault.message) }
+                if fault.kind == .lacksStart { report.notCopied(fault.message) }
             }
         }
         try faults.flush()

@@ -36,6 +36,12 @@ final class MirrorTopics {
         "max.message.bytes", "compression.type", "message.timestamp.type", "message.timestamp.before.max.ms",
         "message.timestamp.after.max.ms", "min.insync.replicas",
     ]
+    private static let policy: String = TopicProperties.cleanupPolicy.name
+    /// Under these, no cleanup policy deletes a record.
+    private static let keepingConfigs: [(name: String, value: String)] = [
+        ("max.compaction.lag.ms", "\(Int64.max)"), ("min.compaction.lag.ms", "\(Int64.max)"),
+        ("retention.bytes", "-1"), ("retention.ms", "-1"),
+    ]
 
     init(
         _ link: MirrorLink, replicationFactor: Int16? = nil, skippedConfigs: [String] = [],
@@ -96,7 +102,9 @@ final class MirrorTopics {
                     ?? Int16(
                         clamping: topic.source!.partitions.map(\.replicas.count).filter { $0 > 0 }.min() ?? -1
                     )
-                let configs = wantedConfigs(of: topic).merging([MirrorConfig.source: topic.origin]) { $1 }
+                let configs = wantedConfigs(of: topic).merging([MirrorConfig.source: "\(topic.origin)"]) {
+                    $1
+                }
                 return AdminRequests.createTopics(
                     [topic.name], partitions: Int32(topic.source!.partitions.count),
                     replicationFactor: factor,
@@ -169,18 +177,38 @@ final class MirrorTopics {
         for topic in topics where topic.state == .mirroring && !topic.has(.lostStart) {
             let (set, delete) = try configChanges(of: topic)
             var refusals: [String] = try alter(topic, set: set, delete: delete)
-            // One config that the target refuses must not keep the others from it.
-            if !refusals.isEmpty, set.count + delete.count > 1 {
-                refusals =
-                    try set.flatMap { try alter(topic, set: [$0], delete: []) }
-                    + delete.flatMap { try alter(topic, set: [], delete: [$0]) }
-            }
+            if !refusals.isEmpty { refusals = try alterSeparately(topic, set: set, delete: delete) }
             let isMissing: Bool = incomplete.contains(topic.name) || !refusals.isEmpty
             target.link.faults?.set(MirrorFault(.missingConfig), isPresent: isMissing, in: topic.target!.id)
             for reason in refusals {
                 report.problem("topic \(topic.name): cannot copy its configs: \(reason)")
             }
         }
+    }
+
+    func hasOtherPolicy(_ topic: Topic) throws -> Bool {
+        guard topic.state == .mirroring else { return false }
+        let (set, delete) = try configChanges(of: topic)
+        return (set.map(\.name) + delete).contains(Self.policy)
+    }
+
+    /// One config that the target refuses must not keep the others from it. While it refuses the source's cleanup policy,
+    /// it keeps every record, because its own policy would delete other records than the source's.
+    private func alterSeparately(_ topic: Topic, set: [(name: String, value: String)], delete: [String])
+        throws
+        -> [String]
+    {
+        var refusals: [String] = try alter(
+            topic, set: set.filter { $0.name == Self.policy }, delete: delete.filter { $0 == Self.policy })
+        var handled: Set<String> = [Self.policy]
+        if !refusals.isEmpty {
+            let missing = Self.keepingConfigs.filter { topic.targetConfigs[$0.name]?.value != $0.value }
+            refusals += try alter(topic, set: missing, delete: [])
+            handled.formUnion(Self.keepingConfigs.map(\.name))
+        }
+        return try refusals
+            + set.filter { !handled.contains($0.name) }.flatMap { try alter(topic, set: [$0], delete: []) }
+            + delete.filter { !handled.contains($0) }.flatMap { try alter(topic, set: [], delete: [$0]) }
     }
 
     /// - Returns: why the target refused, if it did.

@@ -36,6 +36,7 @@ struct SourceLossCheck {
         }
         let changed = topics.filter { $0.has(.lostStart) || !isChecked(current[$0.name] ?? nil, of: $0) }
         if !changed.isEmpty { try compare(changed) }
+        try TargetStartCheck(source: source, target: target, store: store).run(on: topics)
     }
 
     /// The partitions whose log start offsets, as fetched before this call, result from deletions.
@@ -44,9 +45,14 @@ struct SourceLossCheck {
     > {
         if Canary.mirrorsLosses.isChosen { return Set(places) }
         let topics = Dictionary(uniqueKeysWithValues: inventory.topics.map { ($0.name, $0) })
-        let confirmed = try generationsAtLeaders(of: places).filter { place, generation in
+        let generations = try generationsAtLeaders(of: places)
+        let confirmed = generations.filter { place, generation in
             topics[place.topic].map { !$0.has(.lostStart) && isChecked(generation, of: $0) } ?? false
         }
+        // Only its leader knows that a log has lost segment files.
+        let doubted = Set(generations.keys.filter { confirmed[$0] == nil }.map(\.topic))
+        let unchecked = inventory.topics.filter { doubted.contains($0.name) && !$0.has(.lostStart) }
+        if !unchecked.isEmpty { try compare(unchecked) }
         return Set(confirmed.keys)
     }
 

@@ -59,6 +59,91 @@ def copy_back(source, standby, topic):
     mirror(source, standby, "demote", topic)
 
 
+def test_a_source_that_is_restored_under_a_new_cluster_id_is_followed_and_gets_its_records_back(
+    pair, new_cluster, bucket
+):
+    original, standby = pair
+    for topic, config in {"plain": KEPT, "tiered": TIERED | KEPT}.items():
+        original.create(topic, config=config)
+        original.write(topic, {0: numbered(30)})
+    mirror(original, standby, "--once")
+    wait_restore_point(original)
+    original.crash()
+    source = new_cluster(1, properties(f"file://{bucket}")).start()
+    source.tool("cluster", "restore", "--from", f"file://{bucket}")
+    source.write("tiered", {0: [b"after"]})
+    output = mirror(source, standby, "--once", code=1)
+    assert "the source was restored from cluster" in output and LOST_START in output
+    assert standby.values("tiered") == {0: [*numbered(30), b"after"]}
+
+    mirror(source, standby, "promote", "plain", "--force", *QUIET)
+    mirror(standby, source, "demote", "plain", "--truncate", "--quiet-for", "100ms")
+    source.tool("topic", "delete", "plain")
+    copy_back(source, standby, "plain")
+    mirror(source, standby, "--once")
+    mirror(source, standby, "promote", "--all", *QUIET)
+    assert source.values("plain") == standby.values("plain") == {0: numbered(30)}
+
+
+def test_records_in_a_segment_file_that_the_source_has_lost_stay(new_cluster):
+    source, standby = new_cluster(1).start(), new_cluster(1).start()
+    source.create("t", config=KEPT | {"segment.bytes": str(1 << 20)})
+    for _ in range(3):
+        source.write("t", {0: [b"." * 700_000]})
+    mirror(source, standby, "--once")
+    source.stop()
+    min(source.servers[0].partition_directory("t").glob("*.log")).unlink()
+    assert bounds(source.start(), "t") == (1, 3)
+    for _ in range(2):
+        assert LOST_START in mirror(source, standby, "--once", code=1) and bounds(standby, "t") == (0, 3)
+
+    trim(standby, "t", 1)
+    trim(source, "t", 2)
+    mirror(source, standby, "--once")
+    assert bounds(standby, "t") == (2, 3) and status(standby)["t"]["problem"] is None
+
+
+def test_a_standby_that_lacks_older_records_has_a_fault_until_the_source_deletes_them(new_cluster):
+    source, standby = new_cluster(1).start(), new_cluster(1).start()
+    source.create("t", config=KEPT)
+    source.write("t", {0: numbered(30)})
+    mirror(source, standby, "--once")
+    trim(standby, "t", 25)
+    assert "the target lacks older records" in mirror(source, standby, "--once")
+    assert status(standby)["t"]["faults"] == ["target-lacks-start:0"]
+    trim(source, "t", 25)
+    mirror(source, standby, "--once")
+    assert status(standby)["t"]["problem"] is None
+
+
+def test_the_acls_of_a_standby_outlast_the_rebuilding_of_its_source(new_cluster, tmp_path):
+    source, standby = new_cluster(1, AUTHORIZED).start(), new_cluster(1, AUTHORIZED).start()
+    source.create("t")
+    source.tool("acl", "add", "--user", "reader", "--topic", "t", "--operation", "read")
+    with RunningMirror(source, standby, tmp_path) as running:
+        eventually(lambda: "t" in standby.topics(), 30)
+        rebuild(source)
+        running.wait_for_error("the target keeps the ACLs")
+        assert "may have the only copy" in running.errors
+    assert "reader" in standby.tool("acl", "list")
+
+
+@pytest.mark.parametrize("is_source_lost", [True, False])
+def test_a_standby_that_refuses_the_cleanup_policy_deletes_nothing_after_its_promotion(pair, is_source_lost):
+    standby, source = pair
+    standby.tool("config", "set", "--cluster", "log.remote.storage.enable=true")
+    source.create("t", config={"retention.ms": "1"})
+    mirror(source, standby, "--once")
+    source.tool("topic", "alter", "t", "--config=cleanup.policy=compact")
+    send(Producer(source.client_config()), "t", [b"value"], key=b"key")
+    if is_source_lost:
+        mirror(source, standby, "--once", code=1)
+        assert "turned retention and compaction off" in standby.tool("mirror", "promote", "t", "--force")
+    else:
+        mirror(source, standby, "promote", "t", "--force", *QUIET)
+    assert "retention.ms=-1" in standby.tool("topic", "describe", "t") and standby.values("t") == {0: [b"value"]}
+
+
 def test_a_topic_that_a_restore_returns_empty_is_kept_and_copied_back(pair, bucket, tmp_path):
     source, standby = pair
     for topic, config in {"plain": KEPT, "tiered": TIERED | KEPT}.items():
@@ -175,6 +260,9 @@ def test_a_config_that_the_standby_refuses_is_a_fault_and_holds_back_no_other(pa
     mirror(source, standby, "--once", code=1)
     assert status(standby)["t"]["faults"] == ["missing-config"]
     assert "max.message.bytes=5000000" in standby.tool("topic", "describe", "t")
+    standby.tool("topic", "disable-tiering", "t")
+    mirror(source, standby, "--once")
+    assert status(standby)["t"]["problem"] is None and "compaction.lag" not in standby.tool("topic", "describe", "t")
 
 
 def test_expired_records_are_no_loss(new_cluster, bucket):
