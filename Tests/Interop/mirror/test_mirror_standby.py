@@ -98,6 +98,7 @@ def test_records_in_a_segment_file_that_the_source_has_lost_stay(new_cluster):
         assert LOST_START in mirror(source, standby, "--once", code=1) and bounds(standby, "t") == (0, 3)
 
     trim(standby, "t", 1)
+    mirror(source, standby, "--once")
     trim(source, "t", 2)
     mirror(source, standby, "--once")
     assert bounds(standby, "t") == (2, 3) and status(standby)["t"]["problem"] is None
