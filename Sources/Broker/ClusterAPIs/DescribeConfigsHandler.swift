@@ -1,5 +1,6 @@
 import BrokerRuntime
 import Messages
+import Partitions
 import Requests
 import Vocabulary
 

@@ -29,7 +29,7 @@ package struct PointVerification {
     package mutating func run(progress: (Int64) -> Void) throws {
         var pending: ArraySlice<Place> = point.topics.flatMap { topic in
             topic.partitions.enumerated().filter { $1.remoteBytes > 0 }.map {
-                Place(topic: topic.name, id: .init(topicId: topic.topicId, partition: Int32($0)))
+                Place(topic: topic.name, id: .init(topicId: topic.topicId, partition: Int32($0.offset)))
             }
         }[...]
         while let first = pending.popFirst() {
