@@ -28,6 +28,9 @@ package final class DataServices {
         verifier = TransactionVerifier(loop: loop, peers: peers, dispatcher: dispatcher)
         openMailboxes()
         loop.registry.run(peers)
+        if loop.broker.config.security.listeners.values.contains(where: \.admitsOnlyNodes) {
+            loop.registry.run(RemovedNodeConnections(loop: loop, connections: connections))
+        }
         features.start(on: self)
     }
 

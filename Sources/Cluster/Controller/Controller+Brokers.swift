@@ -21,6 +21,10 @@ extension Controller {
         if new.id.value < 0 {
             throw MetadataError(.invalidRegistration, "Broker id \(new.id) is negative. Set node.id to 0 or higher.")
         }
+        if image.nodes.enrollment.wasRemoved(new.id) {
+            throw MetadataError(
+                .invalidRegistration, "Node \(new.id) was removed from the cluster. Empty its directories, and join again.")
+        }
         try checkDirectories(of: new)
         try checkFeatures(of: new)
         let unlisted = image.node(new.id).map { NodeRetirement(image: image).noteDirectories(of: $0, except: new.directories) } ?? []
@@ -97,7 +101,12 @@ extension Controller {
     }
 
     func unregisterBroker(_ id: BrokerID, at now: Timestamp) throws(MetadataError) -> MetadataDecision {
-        let leftovers = image.node(id).map { NodeRetirement(image: image).retire($0, at: now) } ?? []
+        var leftovers = image.node(id).map { NodeRetirement(image: image).retire($0, at: now) } ?? []
+        if image.nodes.enrollment.nodes[id] != nil {
+            leftovers.append(.nodes(.enrollment(.node(id, nil))))
+            // It has joined, but never started.
+            if image.node(id) == nil { return MetadataDecision(records: leftovers, reply: .done) }
+        }
         if image.controllers[id] != nil { return MetadataDecision(records: leftovers + [.controllerUnregistered(id)], reply: .done) }
         guard let old = image.brokers[id] else {
             throw MetadataError(.brokerIdNotRegistered, "Broker ID \(id) is not currently registered")

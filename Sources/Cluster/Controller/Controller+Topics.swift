@@ -154,9 +154,14 @@ extension Controller {
                 .invalidReplicationFactor, "Replication factor was set to an invalid non-positive value.")
         }
         let count = topic.partitionCount == -1 ? configs[NodeProperties.numPartitions] : Int(topic.partitionCount)
-        let factor =
-            topic.replicationFactor == -1
-            ? configs[NodeProperties.defaultReplicationFactor] : Int(topic.replicationFactor)
+        var factor = Int(topic.replicationFactor)
+        if factor == -1 {
+            factor = configs[NodeProperties.defaultReplicationFactor]
+            // A new cluster is usable while it waits for its second and third nodes.
+            if image.nodes.enrollment.isActive, image.brokers.count < Enrollment.protectedSize {
+                factor = min(factor, max(1, image.brokers.count))
+            }
+        }
         try limitPartitions(count)
         var placement = ReplicaPlacement(brokers: placeableBrokers, demoted: avoidedBrokers, chance: chance)
         return try placement.place(partitions: count, replicas: factor)

@@ -38,6 +38,10 @@ package struct NodeController {
         case .endMaintenance(let id):
             try requireRegistration(of: id)
             return image.state(ofNode: id) == .maintenance ? [returning(id)] : []
+        case .enrollment(let command):
+            return try EnrollmentController(image: image, now: now).decide(command).map {
+                .nodes(.enrollment($0))
+            }
         case .offerVote(let id, let epoch, let offer):
             guard image.node(id)?.epoch == epoch else {
                 throw MetadataError(

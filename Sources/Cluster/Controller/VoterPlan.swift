@@ -43,11 +43,16 @@ package struct VoterPlan {
     package static func seats(forVoters count: Int) -> Int { count - 1 + count % 2 }
 
     /// - Parameter observers: those that may vote.
-    package init(voters: [Member], observers: [Member], leader: BrokerID, wanted recorded: Int) {
+    /// - Parameter minimum: a smaller quorum grows to this size, once that many nodes are healthy.
+    package init(
+        voters: [Member], observers: [Member], leader: BrokerID, wanted recorded: Int, minimum: Int = 1
+    ) {
         func rackSize(_ member: Member, among members: [Member]) -> Int {
             member.rack == nil ? 0 : members.count { $0.rack == member.rack }
         }
-        let seats: Int = recorded > 0 ? recorded : Self.seats(forVoters: voters.count)
+        let canGrow: Bool = (voters + observers).count { $0.health == .healthy } >= minimum
+        let seats: Int = max(
+            recorded > 0 ? recorded : Self.seats(forVoters: voters.count), canGrow ? minimum : 1)
         let staying = voters.filter { $0.health != .lost }
         let successor = observers.filter { $0.health == .healthy }.min {
             ($0.isControllerOnly ? 0 : 1, rackSize($0, among: staying), $0.id)

@@ -46,8 +46,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case electionReasons = 20
     /// Restore points keep the tails of quiet partitions in shared objects. Mirrors store their faults.
     case packedTails = 21
+    /// The enrolled nodes and join tokens of a cluster that `cluster init` has created.
+    case enrolledNodes = 22
 
-    package static let latest: MetadataVersion = .packedTails
+    package static let latest: MetadataVersion = .enrolledNodes
     package static let feature: String = "metadata.version"
 
     /// A reset of the bucket records a `Reupload` for each replicated partition.

@@ -144,7 +144,9 @@ struct PeerAuthenticator {
             if security.securityProtocol.usesSASL, !isExempt {
                 return fail(connection, "the peer did not authenticate; this listener requires SASL")
             }
-            if case .tls(let subject?) = connection.transport {
+            if security.admitsOnlyNodes {
+                principal = NodeAdmission.principal
+            } else if case .tls(let subject?) = connection.transport {
                 guard let mapped = security.principal(ofSubject: subject) else {
                     return fail(
                         connection, "no rule of ssl.principal.mapping.rules matches the subject \(subject)")
@@ -163,6 +165,22 @@ struct PeerAuthenticator {
         state = .admitted
         connection.awaitsAuthentication = false
         return nil
+    }
+
+    /// Checks that the peer is enrolled under the id in its hello. A node that this one has dialed may be newer than
+    /// the image, which is how a stale node catches up.
+    /// - Returns: the reason for a refusal, which is in the audit log.
+    mutating func checkEnrollment(
+        of id: BrokerID, on connection: BrokerConnection, isDialed: Bool, image: ClusterImage
+    ) -> String? {
+        guard config.security[config.security.controllerListener].admitsOnlyNodes else { return nil }
+        let enrolled: BrokerID? = NodeAdmission.node(on: connection, in: image)
+        if isDialed, enrolled == nil {
+            return image.nodes.enrollment.wasRemoved(id) ? "node \(id) was removed from the cluster" : nil
+        }
+        guard let enrolled else { return fail(connection, NodeAdmission.refusal(of: connection)) }
+        return enrolled == id
+            ? nil : fail(connection, "the peer has the certificate of node \(enrolled), but node.id \(id)")
     }
 
     private mutating func fail(_ connection: BrokerConnection, _ reason: String) -> String {

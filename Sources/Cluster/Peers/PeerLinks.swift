@@ -155,8 +155,20 @@ package final class PeerLinks {
     }
 
     /// Whether the peer's hello may be looked at. If not, the connection is closed.
-    package func admit(_ link: PeerLink, image: ClusterImage) -> Bool {
+    package func admit(_ link: PeerLink, as id: BrokerID, image: ClusterImage) -> Bool {
+        guard isEnrolled(link, as: id, image) else { return false }
         guard let reason = authenticator.admit(&link.authentication, on: link.connection, image: image) else { return true }
+        refuse(link, reason, isLogged: false)
+        return false
+    }
+
+    /// Closes the connections of the nodes whose enrollment has ended.
+    package func closeRemoved(in image: ClusterImage) {
+        for link in all where !link.connection.isClosing { if let id = link.key?.id { _ = isEnrolled(link, as: id, image) } }
+    }
+
+    private func isEnrolled(_ link: PeerLink, as id: BrokerID, _ image: ClusterImage) -> Bool {
+        guard let reason = authenticator.checkEnrollment(of: id, on: link.connection, isDialed: link.dialed != nil, image: image) else { return true }
         refuse(link, reason, isLogged: false)
         return false
     }

@@ -33,6 +33,7 @@ extension QuorumMember {
             requests.transfers.begin(id, from: replica.leader?.id, to: target)
             questions.ask(.quorum(.transferLeadership(to: target)), for: .admin(id: id))
         case .admin(let id, .snapshot): wishSnapshot(id)
+        case .admin(let id, .enrollment(let command)): submit(command, id)
         case .diskFailed(let why): replica.fail(why)
         }
         settle()
@@ -55,6 +56,17 @@ extension QuorumMember {
         if let refusal { return tell(.commandEnded(id: id, .failure(refusal))) }
         requests.commandBytes += bytes
         questions.ask(.metadata(command), for: .control(id: id, bytes: bytes))
+    }
+
+    private func submit(_ command: EnrollmentCommand, _ id: UInt64) {
+        let asker = Asker.callback { [unowned self] outcome in
+            switch outcome {
+            case .metadata(.success): tell(.adminEnded(id: id, .success("")))
+            case .metadata(.failure(let error)): tell(.adminEnded(id: id, .failure(AdminRefusal(error.message))))
+            default: tell(.adminEnded(id: id, .failure(AdminRefusal(QuorumNews.noLeader.message))))
+            }
+        }
+        questions.ask(.metadata(.nodes(.enrollment(command))), for: asker)
     }
 
     func commandEnded(_ id: UInt64, bytes: Int, _ outcome: PeerAnswer.Outcome) {

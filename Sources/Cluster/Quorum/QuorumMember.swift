@@ -206,7 +206,7 @@ package final class QuorumMember {
         case .sasl(let message):
             let credentials = ImageCredentials(securityImage, config.security)
             links.authenticate(link, message, credentials: credentials, voters: replica.voters, lineage)
-        case .hello(let hello): if links.admit(link, image: securityImage) { greeted(link, hello) }
+        case .hello(let hello): if links.admit(link, as: hello.key.id, image: securityImage) { greeted(link, hello) }
         case .raft(let message, let payload):
             guard let key = link.key else { return }
             if let flaw = replica.received(message, payload, from: key) { links.refuse(link, flaw) }
@@ -358,6 +358,7 @@ package final class QuorumMember {
         if !facts.isEmpty {
             state.metadata.committed(upTo: Offset(state.applied.value - 1))
             tell(.committed(state.metadata.committed, facts, state.applied))
+            if facts.contains(where: { if case .nodes(.enrollment(.node)) = $0 { true } else { false } }) { links.closeRemoved(in: securityImage) }
         }
         if leadership.controller?.activateIfReady() == true { leaderInReach() }
         stateMoved()
@@ -386,6 +387,7 @@ package final class QuorumMember {
         // What its clients watched may have changed unseen: they come back and say what they saw last.
         forClients.append(.dropAll("this broker installed a snapshot from the leader"))
         tell(.replaced(state.metadata.committed))
+        links.closeRemoved(in: securityImage)
         stateMoved()
     }
 

@@ -43,10 +43,10 @@ package struct CertificateAuthority: Sendable {
     private let identity: IssuedCertificate
 
     /// Creates a self-signed authority.
-    package init(subject: String, days: Int) throws(TLSError) {
+    package init(subject: String, days: Int, notBeforeMs: Int64? = nil) throws(TLSError) {
         let key = try PrivateKey.generate()
         let certificate = try Self.sign(
-            key, subject: subject, days: days, notBeforeMs: nil, issuer: nil,
+            key, subject: subject, seconds: Self.seconds(ofDays: days), notBeforeMs: notBeforeMs, issuer: nil,
             extensions: [
                 (NID_basic_constraints, "critical,CA:TRUE"), (NID_key_usage, "critical,keyCertSign,cRLSign"),
             ])
@@ -85,6 +85,31 @@ package struct CertificateAuthority: Sendable {
     package func issue(
         _ usage: Usage, subject: String, hosts: [String] = [], days: Int, notBeforeMs: Int64? = nil
     ) throws(TLSError) -> IssuedCertificate {
+        try issue(
+            usage, to: PrivateKey.generate(), subject: subject, hosts: hosts,
+            seconds: Self.seconds(ofDays: days),
+            notBeforeMs: notBeforeMs)
+    }
+
+    /// Backdated by an hour, for peers with slow clocks. It does not outlast this authority.
+    package func issue(to node: NodeKey, hosts: [String], lifetimeMs: Int64) throws(TLSError)
+        -> IssuedCertificate
+    {
+        let seconds: Int = min(Int(lifetimeMs / 1000), Int(info.notAfterMs / 1000) - time(nil))
+        guard seconds > 0 else { throw TLSError("the CA expired at \(info.notAfter); replace it") }
+        return try issue(
+            .server, to: node.key, subject: node.subject, hosts: hosts, seconds: seconds, notBeforeMs: nil)
+    }
+
+    private static func seconds(ofDays days: Int) throws(TLSError) -> Int {
+        guard (1...36_500).contains(days) else { throw TLSError("the validity must be 1 to 36500 days") }
+        return days * 86_400
+    }
+
+    private func issue(
+        _ usage: Usage, to key: PrivateKey, subject: String, hosts: [String], seconds: Int,
+        notBeforeMs: Int64?
+    ) throws(TLSError) -> IssuedCertificate {
         var extensions: [(Int32, String)] = [
             (NID_basic_constraints, "critical,CA:FALSE"), (NID_key_usage, "critical,digitalSignature"),
             (NID_ext_key_usage, usage == .server ? "serverAuth,clientAuth" : "clientAuth"),
@@ -92,9 +117,8 @@ package struct CertificateAuthority: Sendable {
         var names: [String] = []
         for host in hosts { names.append(try Self.alternativeName(host)) }
         if !names.isEmpty { extensions.append((NID_subject_alt_name, names.joined(separator: ","))) }
-        let key = try PrivateKey.generate()
         let certificate = try Self.sign(
-            key, subject: subject, days: days, notBeforeMs: notBeforeMs, issuer: identity,
+            key, subject: subject, seconds: seconds, notBeforeMs: notBeforeMs, issuer: identity,
             extensions: extensions)
         return IssuedCertificate(key: key, chain: [certificate] + identity.chain)
     }
@@ -108,10 +132,9 @@ package struct CertificateAuthority: Sendable {
     }
 
     private static func sign(
-        _ key: PrivateKey, subject: String, days: Int, notBeforeMs: Int64?, issuer: IssuedCertificate?,
+        _ key: PrivateKey, subject: String, seconds: Int, notBeforeMs: Int64?, issuer: IssuedCertificate?,
         extensions: [(Int32, String)]
     ) throws(TLSError) -> Certificate {
-        guard (1...36_500).contains(days) else { throw TLSError("the validity must be 1 to 36500 days") }
         let certificate = Certificate(owning: X509_new())
         let pointer = certificate.pointer
         let name = X509_get_subject_name(pointer)
@@ -128,7 +151,7 @@ package struct CertificateAuthority: Sendable {
             BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(pointer)) != nil,
             X509_set_issuer_name(pointer, X509_get_subject_name(issuerPointer)) == 1,
             ASN1_TIME_set(X509_getm_notBefore(pointer), notBeforeMs == nil ? start - 3600 : start) != nil,
-            ASN1_TIME_set(X509_getm_notAfter(pointer), start + days * 86_400) != nil,
+            ASN1_TIME_set(X509_getm_notAfter(pointer), start + seconds) != nil,
             X509_set_pubkey(pointer, key.pointer) == 1
         else { throw .openSSL("cannot create the certificate") }
 

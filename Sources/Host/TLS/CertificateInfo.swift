@@ -52,6 +52,17 @@ package struct CertificateInfo: Equatable, Sendable {
         return nil
     }
 
+    /// Whether a client that connects to this host name or IP address would accept the certificate's names.
+    package func covers(_ host: String) -> Bool {
+        func bytes(ofAddress text: String) -> [UInt8]? {
+            var address = [UInt8](repeating: 0, count: 16)
+            return inet_pton(text.contains(":") ? AF_INET6 : AF_INET, text, &address) == 1 ? address : nil
+        }
+        if let address = bytes(ofAddress: host) { return hosts.contains { bytes(ofAddress: $0) == address } }
+        let name: String = host.lowercased()
+        return hosts.contains { [name, "*" + name.drop { $0 != "." }].contains($0.lowercased()) }
+    }
+
     private static func milliseconds(_ time: UnsafePointer<ASN1_TIME>?) -> Int64 {
         var fields = tm()
         return ASN1_TIME_to_tm(time, &fields) == 1 ? Int64(timegm(&fields)) * 1000 : 0

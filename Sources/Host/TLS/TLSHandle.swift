@@ -31,7 +31,8 @@ package final class TLSHandle {
         guard let certificate = SSL_get0_peer_certificate(ssl), SSL_get_verify_result(ssl) == X509_V_OK else {
             return nil
         }
-        return DistinguishedName.text(of: X509_get_subject_name(certificate))
+        let subject: String = DistinguishedName.text(of: X509_get_subject_name(certificate))
+        return NodeKey.isForged(certificate, subject: subject) ? nil : subject
     }
 
     /// A new reference to the `SSL` object, which the caller must free.

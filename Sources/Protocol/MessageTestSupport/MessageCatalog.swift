@@ -94,6 +94,8 @@ package enum MessageCatalog {
         AlterBalanceRequest.self,
         DescribeNodesRequest.self,
         AlterMaintenanceRequest.self,
+        AlterJoinTokensRequest.self,
+        ListJoinTokensRequest.self,
     ]
 
     package static let responses: [any VersionedMessage.Type] = [
@@ -185,6 +187,8 @@ package enum MessageCatalog {
         AlterBalanceResponse.self,
         DescribeNodesResponse.self,
         AlterMaintenanceResponse.self,
+        AlterJoinTokensResponse.self,
+        ListJoinTokensResponse.self,
     ]
 
     package static let records: [any VersionedMessage.Type] = [

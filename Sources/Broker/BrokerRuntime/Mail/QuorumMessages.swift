@@ -18,6 +18,7 @@ package enum QuorumRequest: LoopMessage {
 package enum QuorumAdmin: Sendable, Equatable {
     case transferLeadership(to: BrokerID?)
     case snapshot
+    case enrollment(EnrollmentCommand)
 }
 
 /// What the quorum tells the control loop, in the order in which it came to pass.

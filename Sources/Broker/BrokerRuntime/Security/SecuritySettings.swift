@@ -26,6 +26,8 @@ package struct ListenerSecurity: Sendable {
     package var securityProtocol: SecurityProtocol = .plaintext
     /// Also accepts peers that use neither TLS nor SASL, while a cluster is secured by rolling restarts.
     package var allowsPlaintext: Bool = false
+    /// Its peers must be in the cluster's `Enrollment`. See `NodeAdmission`.
+    package var admitsOnlyNodes: Bool = false
     /// Set if the protocol uses SASL.
     package var sasl: SASLServerSettings?
     /// This broker's credentials, if it connects to the listener of that name on other brokers.

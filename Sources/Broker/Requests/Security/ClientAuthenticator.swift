@@ -133,7 +133,13 @@ package final class ClientAuthenticator {
             return true
         }
         if admitAsPlaintext(connection) { return true }
-        if case .tls(let subject?) = connection.transport {
+        if security.admitsOnlyNodes {
+            guard NodeAdmission.node(on: connection, in: loop.topology.image) != nil else {
+                refuse(connection, NodeAdmission.refusal(of: connection))
+                return false
+            }
+            identify(connection, as: NodeAdmission.principal, .certificate)
+        } else if case .tls(let subject?) = connection.transport {
             guard let principal = security.principal(ofSubject: subject) else {
                 refuse(connection, "no rule of ssl.principal.mapping.rules matches the subject \(subject)")
                 return false

@@ -7,8 +7,10 @@ package enum NodeCommand: Hashable, Sendable {
     case startMaintenance(BrokerID, durationMs: Int64, others: [BrokerID]?)
     case endMaintenance(BrokerID)
     case offerVote(BrokerID, epoch: Int64, VoterOffer)
+    /// From `MetadataVersion.enrolledNodes` on.
+    case enrollment(EnrollmentCommand)
 
-    private enum Kind: UInt64 { case startMaintenance = 1, endMaintenance, offerVote }
+    private enum Kind: UInt64 { case startMaintenance = 1, endMaintenance, offerVote, enrollment }
 
     func encode(to out: inout FieldWriter) {
         switch self {
@@ -20,6 +22,9 @@ package enum NodeCommand: Hashable, Sendable {
         case .endMaintenance(let id):
             out.put(type: Kind.endMaintenance)
             out.put(id)
+        case .enrollment(let command):
+            out.put(type: Kind.enrollment)
+            command.encode(to: &out)
         case .offerVote(let id, let epoch, let offer):
             out.put(type: Kind.offerVote)
             out.put(id)
@@ -35,6 +40,7 @@ package enum NodeCommand: Hashable, Sendable {
             let others = try input.optional { input throws(FieldError) in try input.brokers() }
             self = .startMaintenance(id, durationMs: durationMs, others: others)
         case .endMaintenance: self = .endMaintenance(try input.broker())
+        case .enrollment: self = .enrollment(try EnrollmentCommand(from: &input))
         case .offerVote:
             self = try .offerVote(input.broker(), epoch: input.integer(Int64.self), VoterOffer(from: &input))
         }

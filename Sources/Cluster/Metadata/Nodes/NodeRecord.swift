@@ -6,8 +6,10 @@ package enum NodeRecord: Hashable, Sendable {
     case offered(BrokerID, VoterOffer)
     case votersWanted(Int32)
     case acted(AutomaticAction)
+    /// From `MetadataVersion.enrolledNodes` on.
+    case enrollment(EnrollmentRecord)
 
-    private enum Kind: UInt64 { case marked = 1, offered, votersWanted, acted }
+    private enum Kind: UInt64 { case marked = 1, offered, votersWanted, acted, enrollment }
 
     func encode(to out: inout FieldWriter) {
         switch self {
@@ -26,6 +28,9 @@ package enum NodeRecord: Hashable, Sendable {
         case .votersWanted(let count):
             out.put(type: Kind.votersWanted)
             out.put(zigzag: count)
+        case .enrollment(let record):
+            out.put(type: Kind.enrollment)
+            record.encode(to: &out)
         case .acted(let action):
             out.put(type: Kind.acted)
             out.put(action.code)
@@ -49,6 +54,7 @@ package enum NodeRecord: Hashable, Sendable {
             self = .marked(id, mark)
         case .offered: self = try .offered(input.broker(), VoterOffer(from: &input))
         case .votersWanted: self = .votersWanted(try input.zigzag32())
+        case .enrollment: self = .enrollment(try EnrollmentRecord(from: &input))
         case .acted:
             self = .acted(
                 try AutomaticAction(

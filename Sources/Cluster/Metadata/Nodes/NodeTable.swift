@@ -59,6 +59,7 @@ package struct NodeTable: Hashable, Sendable {
     package private(set) var wantedVoters: Int32 = 0
     /// Oldest first.
     package private(set) var actions: [AutomaticAction] = []
+    package private(set) var enrollment: Enrollment = Enrollment()
 
     package func nodes(marked kind: NodeMark.Kind) -> [BrokerID] {
         marks.filter { $1.kind == kind }.keys.sorted()
@@ -74,6 +75,7 @@ package struct NodeTable: Hashable, Sendable {
             for (_, old) in retired.sorted(by: { $0 < $1 }).dropLast(Self.retiredMax) { marks[old] = nil }
         case .offered(let id, let offer): offers[id] = offer
         case .votersWanted(let count): wantedVoters = count
+        case .enrollment(let record): enrollment.apply(record)
         case .acted(let action):
             // The entry keeps its first time, so that replaying a snapshot merges nothing more.
             guard let last = actions.last, action.partitions > 0, last.code == action.code,
@@ -95,6 +97,7 @@ package struct NodeTable: Hashable, Sendable {
         var records: [NodeRecord] = marks.keys.sorted().map { .marked($0, marks[$0]) }
         records += offers.sorted { $0.key < $1.key }.map { .offered($0.key, $0.value) }
         if wantedVoters > 0 { records.append(.votersWanted(wantedVoters)) }
+        records += enrollment.snapshotRecords.map { .enrollment($0) }
         return (records + actions.map { .acted($0) }).map { .nodes($0) }
     }
 }

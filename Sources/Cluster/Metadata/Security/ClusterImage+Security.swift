@@ -13,12 +13,13 @@ extension ClusterImage {
         credentials.isBootstrapOver ? [] : users.map { .scramCredentialSet($0) }
     }
 
-    /// This image with those of the records applied that change ACLs or SCRAM users.
+    /// This image with those of the records applied that change ACLs, SCRAM users or the enrolled nodes.
     package func applyingAccessChanges(in records: [MetadataRecord]) -> ClusterImage {
         var image = self
         for record in records {
             switch record {
             case .aclCreated, .aclDeleted, .scramCredentialSet, .scramCredentialDeleted: image.apply(record)
+            case .nodes(.enrollment): image.apply(record)
             // An image without brokers counts as one whose ACLs are not loaded yet.
             case .brokerRegistered: image.apply(record)
             default: continue

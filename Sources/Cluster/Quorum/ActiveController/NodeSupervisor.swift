@@ -118,7 +118,8 @@ final class NodeSupervisor: ControllerPart {
             VoterPlan(
                 voters: all.filter(\.isVoter).map { member($0, awayMs: awayMs[$0.key.id]) },
                 observers: observers.map { member($0, awayMs: nil) }, leader: config.nodeID,
-                wanted: Int(image.nodes.wantedVoters))
+                wanted: Int(image.nodes.wantedVoters),
+                minimum: image.nodes.enrollment.isActive ? Enrollment.protectedSize : 1)
         }
         var observers = all.filter { status in
             guard replica.voters.voter(status.key.id) == nil, let offer = image.nodes.offers[status.key.id]

@@ -81,7 +81,8 @@ package final class VoterChanges: ControllerPart {
         if case .refused(let code, let message) = reply {
             let error = MetadataError(code, "Cannot remove broker \(id) from the voters. \(message)")
             context.respond(to: requester, .metadata(.failure(error)))
-        } else if state.metadata.image.node(id) == nil {
+        } else if state.metadata.image.node(id) == nil, state.metadata.image.nodes.enrollment.nodes[id] == nil
+        {
             context.respond(to: requester, .metadata(.success(.done)))
         } else {
             commands.enqueue(.unregisterBroker(id), for: requester)

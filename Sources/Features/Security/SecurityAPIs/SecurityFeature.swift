@@ -3,7 +3,7 @@ package import BrokerRuntime
 package import Configuration
 import SecurityConfiguration
 
-/// The APIs for ACLs, quotas, users and delegation tokens.
+/// The APIs for ACLs, quotas, users, delegation tokens and join tokens.
 package struct SecurityFeature: Feature {
     package static var properties: [ConfigDefinition] { SecurityProperties.all }
 
@@ -20,6 +20,8 @@ package struct SecurityFeature: Feature {
             .control { RenewDelegationTokenHandler(tokens: TokenService($0)) },
             .control { ExpireDelegationTokenHandler(tokens: TokenService($0)) },
             .control { DescribeDelegationTokenHandler(tokens: TokenService($0)) },
+            .control { AlterJoinTokensHandler(loop: $0.loop, controller: $0.controller) },
+            .control { ListJoinTokensHandler(loop: $0.loop) },
         ]
     }
 

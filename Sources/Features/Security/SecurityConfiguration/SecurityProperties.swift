@@ -7,6 +7,14 @@ package enum SecurityProperties {
         "allow.plaintext", false, ofListeners: true,
         "With a listener prefix: also accept peers without TLS or SASL, while a cluster is secured by rolling restarts."
     )
+    package static let nodeIdentityDir: Setting<String> = .init(
+        "node.identity.dir", "",
+        "Set by 'cluster init' and 'cluster join': the directory of the node's keys. The controller and inter-broker listeners then admit only the cluster's nodes. Needletail only."
+    )
+    package static let nodeCertificateLifetimeMs: Setting<Int64> = .init(
+        "node.certificate.lifetime.ms", 7_776_000_000, in: .atLeast(5000),
+        "The validity of a certificate that the node issues to itself. It is renewed after two thirds of that. Needletail only."
+    )
     package static let sslPrincipalMappingRules: Setting<String> = .init(
         "ssl.principal.mapping.rules", "DEFAULT", effect: .atStart, ofListeners: true,
         "Rules that map certificate subjects to user names.")
@@ -125,7 +133,8 @@ package enum SecurityProperties {
         TLSProperties.all + [ConfigDefinition](settings: applied, withoutEffect: ignored)
 
     private static let applied: [any AnySetting] = [
-        allowPlaintext, sslPrincipalMappingRules, authorizerClassName, superUsers, allowEveryoneIfNoACLFound,
+        nodeIdentityDir, nodeCertificateLifetimeMs, allowPlaintext, sslPrincipalMappingRules,
+        authorizerClassName, superUsers, allowEveryoneIfNoACLFound,
         delegationTokenSecretKey, loginRefreshMinPeriodSeconds, loginRefreshBufferSeconds,
         loginConnectTimeoutMs, loginReadTimeoutMs, loginRetryBackoffMs, loginRetryBackoffMaxMs,
         connectionsMaxReauthMs, scopeClaimName, subClaimName, clockSkewSeconds, jwksEndpointRefreshMs,

@@ -188,6 +188,8 @@ extension AccessRule {
         rules.append(.whole([.cluster(.alter)], AlterBalanceRequest()))
         rules.append(.whole([.cluster(.describe)], DescribeNodesRequest()))
         rules.append(.whole([.cluster(.alter)], AlterMaintenanceRequest()))
+        rules.append(.whole([.cluster(.alter), .clusterAction], AlterJoinTokensRequest()))
+        rules.append(.whole([.cluster(.describe)], ListJoinTokensRequest()))
         rules.append(.whole([.cluster(.alter), .clusterAction], DescribeRestorePointsRequest()) { _, _ in })
         rules.append(.whole([.cluster(.alter), .clusterAction], ReadRestorePointRequest()) { _, _ in })
         rules.append(

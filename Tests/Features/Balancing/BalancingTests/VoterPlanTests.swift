@@ -6,7 +6,7 @@ struct VoterPlanTests {
     private typealias Member = VoterPlan.Member
 
     /// Follows the plan to its end, with node 1 as the leader.
-    private func steps(_ all: [Member], voters count: Int, wanted recorded: Int = 0) -> (
+    private func steps(_ all: [Member], voters count: Int, wanted recorded: Int = 0, minimum: Int = 1) -> (
         changes: [String], wanted: Int
     ) {
         var (voters, wanted, changes) = (Set(all.prefix(count).map(\.id)), recorded, [String]())
@@ -14,13 +14,20 @@ struct VoterPlanTests {
             let plan = VoterPlan(
                 voters: all.filter { voters.contains($0.id) },
                 observers: all.filter { !voters.contains($0.id) },
-                leader: 1, wanted: wanted)
+                leader: 1, wanted: wanted, minimum: minimum)
             wanted = plan.wanted
             guard let change = plan.change else { break }
             voters.formSymmetricDifference([change.id])
             changes.append("\(change.isAddition ? "+" : "-")\(change.id)")
         }
         return (changes, wanted)
+    }
+
+    @Test func `a quorum grows to its minimum only when enough nodes are healthy`() {
+        #expect(
+            steps([Member(1), Member(2), Member(3, health: .unreliable)], voters: 1, minimum: 3) == ([], 0))
+        #expect(
+            steps([Member(1), Member(2), Member(3), Member(4)], voters: 1, minimum: 3) == (["+2", "+3"], 0))
     }
 
     @Test func `a lost voter goes first, and its successor comes from a free rack`() {

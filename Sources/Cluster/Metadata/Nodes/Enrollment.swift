@@ -1,0 +1,107 @@
+package import Vocabulary
+
+/// A node that `cluster init` or `cluster join` has admitted.
+package struct EnrolledNode: Hashable, Sendable {
+    /// Of its certificate. It is the node's identity on the controller and inter-broker listeners.
+    package let subject: String
+    /// Its controller listener.
+    package let host: String
+    package let port: UInt16
+
+    package init(subject: String, host: String, port: UInt16) {
+        (self.subject, self.host, self.port) = (subject, host.lowercased(), port)
+    }
+
+    package func hasAddress(of other: EnrolledNode) -> Bool { host == other.host && port == other.port }
+}
+
+/// Lets its holder enroll nodes until it expires or is revoked.
+package struct JoinToken: Hashable, Sendable {
+    package let id: String
+    /// SHA-256 of the secret, in hexadecimal. The secret is random, so it needs neither a salt nor iterations.
+    package let secretHash: String
+    package let expiry: Timestamp
+
+    package init(id: String, secretHash: String, expiry: Timestamp) {
+        (self.id, self.secretHash, self.expiry) = (id, secretHash, expiry)
+    }
+}
+
+/// The nodes that may act as brokers, and the tokens that admit more. Empty unless `cluster init` created the cluster.
+///
+/// - No two nodes have the same subject or address.
+/// - An id is below `nextID`, and is given again only to a node at the address of its stopped holder.
+package struct Enrollment: Hashable, Sendable {
+    /// So many nodes make the cluster survive the loss of one.
+    package static let protectedSize: Int = 3
+    package static let tokensMax: Int = 100
+    package static let tokenLifetimeMaxMs: Int64 = 365 * 86_400_000
+
+    package private(set) var nodes: [BrokerID: EnrolledNode] = [:]
+    package private(set) var nextID: Int32 = 0
+    /// By id. An expired one stays until the next is created.
+    package private(set) var tokens: [String: JoinToken] = [:]
+    /// The SHA-256 fingerprint of the CA that new tokens pin, in hexadecimal.
+    package private(set) var authority: String = ""
+
+    package var isActive: Bool { nextID > 0 }
+
+    package func id(ofSubject subject: String) -> BrokerID? {
+        nodes.first { $1.subject.exact == subject.exact }?.key
+    }
+
+    package func wasRemoved(_ id: BrokerID) -> Bool { id.value < nextID && nodes[id] == nil }
+
+    /// Comparing hashes tells a caller nothing about the secret, so it need not take constant time.
+    package func check(tokenID: String, secretHash: String, at now: Timestamp) throws(MetadataError) {
+        let remedy: String = "Create one with 'needletail cluster token create'."
+        guard let token = tokens[tokenID], token.secretHash == secretHash else {
+            throw MetadataError(.clusterAuthorizationFailed, "The token is unknown or revoked. \(remedy)")
+        }
+        guard now < token.expiry else {
+            throw MetadataError(.clusterAuthorizationFailed, "The token has expired. \(remedy)")
+        }
+    }
+
+    mutating func apply(_ record: EnrollmentRecord) {
+        switch record {
+        case .node(let id, let node): (nodes[id], nextID) = (node, max(nextID, id.value + 1))
+        case .token(let id, let token): tokens[id] = token
+        case .authority(let fingerprint): authority = fingerprint
+        }
+    }
+
+    var snapshotRecords: [EnrollmentRecord] {
+        guard isActive else { return [] }
+        let ids: [BrokerID] = Set(nodes.keys).union([BrokerID(nextID - 1)]).sorted()
+        return [.authority(authority)] + ids.map { .node($0, nodes[$0]) }
+            + tokens.keys.sorted().map { .token($0, tokens[$0]) }
+    }
+}
+
+extension ClusterImage {
+    /// The id that a joining node gets. At the address of a stopped node, it replaces that node.
+    package func enrollmentID(for node: EnrolledNode) throws(MetadataError) -> BrokerID {
+        let enrollment: Enrollment = nodes.enrollment
+        let own: BrokerID? = enrollment.id(ofSubject: node.subject)
+        let holder: BrokerID? = enrollment.nodes.first { $1.hasAddress(of: node) }?.key
+        if let own {
+            guard own == holder || holder == nil && self.node(own) == nil else {
+                throw MetadataError(
+                    .duplicateBrokerRegistration,
+                    "Node \(own) has a certificate with the same subject. Give each node its own.")
+            }
+            return own
+        }
+        guard let holder else {
+            return BrokerID(max(enrollment.nextID, (nodesByID.last?.id.value ?? 0) + 1))
+        }
+        guard self.node(holder)?.isFenced ?? true else {
+            throw MetadataError(
+                .duplicateBrokerRegistration,
+                "Node \(holder) is running at that address. Choose another --host, or retry once the cluster shows it as stopped."
+            )
+        }
+        return holder
+    }
+}

@@ -1,0 +1,44 @@
+import HashTreeCollections
+import Messages
+import Metadata
+import Vocabulary
+
+/// What `cluster status` says is still unprotected in a cluster that `cluster init` has created.
+struct EnrollmentFindings {
+    private static let namedMax: Int = 5
+
+    private(set) var all: [DescribeBalanceResponse.BalanceFinding] = []
+
+    init(_ image: ClusterImage) {
+        let (enrollment, size) = (image.nodes.enrollment, Enrollment.protectedSize)
+        guard enrollment.isActive else { return }
+        for id in enrollment.nodes.keys.sorted() where image.node(id) == nil {
+            add(
+                "node_not_started", "Node \(id) has joined, but has never started.",
+                "Start it, or remove it with 'needletail cluster unregister \(id)'.")
+        }
+        guard image.brokers.count >= size else {
+            add(
+                "few_nodes",
+                "The cluster has \(image.brokers.count) of the \(size) brokers that it needs to survive the loss of one. "
+                    + "Until then, new topics have fewer replicas.",
+                "Run 'needletail cluster join' on more machines.")
+            return
+        }
+        let small: [String] = image.topicsByName.filter { topic in
+            !topic.isInternal && image.partition(topic.id, 0)?.replicas.count ?? size < size
+        }.map(\.name)
+        guard let first = small.first else { return }
+        let rest: String = small.count > Self.namedMax ? " and \(small.count - Self.namedMax) more" : ""
+        add(
+            "few_replicas",
+            "These topics have fewer than \(size) replicas, so the loss of one broker can stop them: "
+                + "\(small.prefix(Self.namedMax).joined(separator: ", "))\(rest).",
+            "Run 'needletail topic alter \(first) --replication-factor \(size)', and likewise for the others."
+        )
+    }
+
+    private mutating func add(_ code: String, _ message: String, _ remedy: String) {
+        all.append(.init(code: code, message: message, remedy: remedy, isProblem: false))
+    }
+}
