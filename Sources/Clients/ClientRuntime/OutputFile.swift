@@ -1,4 +1,4 @@
-package import ClientRuntime
+package import ClientSockets
 import Glibc
 
 /// A file that a command creates. It appears complete or not at all, and a secret is never readable by others.
@@ -32,6 +32,8 @@ package struct OutputFile {
 
     package func write(replacing: Bool) throws(SystemError) {
         let temporary = "\(path).\(getpid()).tmp"
+        // In a container, an interrupted process had the same id.
+        unlink(temporary)
         let descriptor = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, isSecret ? 0o600 : 0o644)
         guard descriptor >= 0 else { throw Self.error("write", path) }
         defer {
@@ -40,17 +42,32 @@ package struct OutputFile {
         }
         guard writeAll(descriptor, bytes), fsync(descriptor) == 0 else { throw Self.error("write", path) }
         // Unlike `rename`, `link` fails if the file exists. Some file systems have no links.
-        if !replacing, link(temporary, path) == 0 { return }
-        guard replacing || errno != EEXIST, rename(temporary, path) == 0 else {
-            throw Self.error("write", path)
+        if replacing || link(temporary, path) != 0 {
+            guard replacing || errno != EEXIST, rename(temporary, path) == 0 else {
+                throw Self.error("write", path)
+            }
         }
+        try Self.syncParent(of: path)
+    }
+
+    /// Does nothing where a directory cannot be read or synced.
+    package static func syncParent(of path: String) throws(SystemError) {
+        let parent: String = path.lastIndex(of: "/").map { String(path[...$0]) } ?? "."
+        let descriptor = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard descriptor >= 0 else { return }
+        defer { close(descriptor) }
+        guard fsync(descriptor) == 0 || errno == EINVAL else { throw error("sync", parent) }
     }
 
     package static func makeDirectories(_ path: String) throws(SystemError) {
         let bytes = Array(path.utf8)
         for end in 1...max(1, bytes.count) where end >= bytes.count || bytes[end] == UInt8(ascii: "/") {
             let prefix = String(decoding: bytes.prefix(end), as: UTF8.self)
-            guard mkdir(prefix, 0o755) == 0 || errno == EEXIST else { throw error("create", prefix) }
+            if mkdir(prefix, 0o755) == 0 {
+                try syncParent(of: prefix)
+            } else if errno != EEXIST {
+                throw error("create", prefix)
+            }
         }
     }
 

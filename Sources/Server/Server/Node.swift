@@ -46,7 +46,7 @@ package final class Node: Sendable {
     /// - Throws: what is wrong, and what to do about it.
     package init(
         _ settings: BrokerSettings, logger: Logger, mayMove: Bool = false, console: ((ConsoleHost) -> HTTPServer.Respond)? = nil,
-        registry: ((ConsoleHost) -> HTTPServer.Routes)? = nil
+        registry: ((ConsoleHost) -> HTTPServer.Routes)? = nil, joins: ((ConsoleHost) -> HTTPServer.Respond)? = nil
     ) throws(SettingsProblems) {
         let started = SystemClock.instant()
         let settings = try settings.resolvingMetadataDirectory()
@@ -103,7 +103,7 @@ package final class Node: Sendable {
         // The registry has the many clients.
         let forConsole = open.registry == nil ? budget.httpConnections : max(64, budget.httpConnections / 8)
         http = open.ofHTTP.map {
-            let routes = routes.ofHTTPPort(limits, connectionsMax: forConsole, console: console)
+            let routes = routes.ofHTTPPort(limits, connectionsMax: forConsole, console: console, joins: joins)
             return HTTPServer($0, tls: https, connectionsMax: forConsole, budget: broker.config.memoryBudget, admitBody: routes.admitBody, respond: routes.respond)
         }
         if let listener = open.registry, let socket = open.ofRegistry, let registry {
@@ -160,6 +160,10 @@ package final class Node: Sendable {
             ])
         return true
     }
+
+    package var isReady: Bool { state.phase == .ready }
+
+    package func post(_ mail: Mail) { reactor.post(mail) }
 
     /// Blocks while the broker runs.
     /// - Returns: why it cannot go on, and must be stopped; nil: it was.

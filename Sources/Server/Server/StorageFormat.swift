@@ -221,3 +221,8 @@ extension QuorumVoter {
         "\(id)@\(Listener(name: "", host: host, port: port).address):\(directory)"
     }
 }
+
+extension StorageFormat.Member {
+    /// Only reads the directories.
+    package func isFormatted() throws(SettingsProblems) -> Bool { try FormatStorage(self).isFormatted }
+}

@@ -4,6 +4,7 @@ import CommandSupport
 import Glibc
 import Host
 import Logging
+import NodeSetup
 import Platform
 import Server
 import Synchronization
@@ -31,12 +32,16 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
     // A start may take long, since it reads logs and waits for the others of its quorum. It must be stoppable meanwhile.
     let starter = HostThread("starter") {
         do throws(SettingsProblems) {
+            var settings = try readSettings(properties, logger)
+            let identity: NodeIdentity? = try NodeIdentity.prepareStart(&settings, logger)
             let node = try Node(
-                try readSettings(properties, logger), logger: logger, mayMove: mayMove,
-                console: WebConsole.routes, registry: RegistryServer.routes)
+                settings, logger: logger, mayMove: mayMove, console: WebConsole.routes,
+                registry: RegistryServer.routes, joins: identity.map(JoinRoutes.make))
+            if let identity { IdentityKeeper.start(identity, of: node, logger) }
             threshold.attach(to: node.broker.rootLogger)
             running.withLock { $0 = node }
             guard try node.waitUntilReady() else { return }
+            if identity != nil { IdentityKeeper.awaitEnrollment(of: node) }
             // A script that waits for this line can then read what recovery has logged.
             sink.flush()
             writeLine(node.readyLine, to: STDOUT_FILENO)

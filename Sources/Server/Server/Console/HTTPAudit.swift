@@ -1,13 +1,13 @@
 import Authentication
-import BrokerRuntime
-import HTTPServing
+package import BrokerRuntime
+package import HTTPServing
 import Logging
 import Platform
 import Synchronization
 import Vocabulary
 
 /// Writes the audit lines of the HTTP port.
-final class HTTPAudit: Sendable {
+package final class HTTPAudit: Sendable {
     private let logger: Logger
     private let limiter: Mutex<AuditLimiter> = Mutex(AuditLimiter())
 
@@ -19,7 +19,7 @@ final class HTTPAudit: Sendable {
         log(.authenticationFailure, "Authentication failed.", nil, request, fields)
     }
 
-    func log(
+    package func log(
         _ event: AuditEvent, _ message: String, _ principal: Principal?, _ request: HTTPServer.Request,
         _ fields: [(key: String, value: String)], isLimited: Bool = true
     ) {

@@ -11,10 +11,14 @@ import Vocabulary
 
 /// What the console and its API need of the node.
 package struct ConsoleHost: Sendable {
+    /// The routes of `cluster join`, which work without the console.
+    package static let joinPrefix: String = "/api/join/"
+
     package let features: Features
     package var broker: Broker { features.broker }
     package let reactor: Reactor
     package let access: APIAccess
+    package let audit: HTTPAudit
     package let originGuard: OriginGuard
     package let connectionsMax: Int
     package let isServing: @Sendable () -> Bool
@@ -55,19 +59,21 @@ struct HTTPRoutes {
 
         let access = APIAccess(broker, authenticator, policy, audit, isOnLoopback: Self.isLoopback(host))
         return ConsoleHost(
-            features: features, reactor: reactor, access: access, originGuard: originGuard,
+            features: features, reactor: reactor, access: access, audit: audit, originGuard: originGuard,
             connectionsMax: connectionsMax
         ) { [state] in state.phase == .ready }
     }
 
     func ofHTTPPort(
-        _ limits: ConnectionLimits, connectionsMax: Int, console: ((ConsoleHost) -> HTTPServer.Respond)?
+        _ limits: ConnectionLimits, connectionsMax: Int, console: ((ConsoleHost) -> HTTPServer.Respond)?,
+        joins: ((ConsoleHost) -> HTTPServer.Respond)?
     ) -> HTTPServer.Routes {
         let consoleHost = host(at: httpListener, connectionsMax: connectionsMax)
         let (originGuard, access) = (consoleHost.originGuard, consoleHost.access)
         let operatorRoutes = Console.routes(
             features, reactor, limits, state, access: HTTPAccess(broker, authenticator, policy, audit))
         let consoleRoutes = configs[NetworkProperties.httpConsoleEnable] ? console?(consoleHost) : nil
+        let joinRoutes = joins?(consoleHost)
 
         let consoleIsOff = HTTPServer.Answer.error(
             404, "NOT_FOUND", "The console and its API are off. Set http.console.enable=true.")
@@ -76,6 +82,9 @@ struct HTTPRoutes {
                 ? consoleIsOff : originGuard.refusal(of: head) ?? access.refusal(ofHead: head)
         }
         let respond: HTTPServer.Respond = { request, respond in
+            if let joinRoutes, request.path.hasPrefix(ConsoleHost.joinPrefix) {
+                return joinRoutes(request, respond)
+            }
             if request.isForAPI
                 || !request.isPost && (request.path == "/" || request.path.hasPrefix("/assets/"))
             {

@@ -35,6 +35,14 @@ struct SecurityReader {
         for (name, property) in dialed where protocols[name].usesSASL {
             settings.listeners[name]?.login = sasl.login(mechanismProperty: property, listener: name)
         }
+        for (name, _) in dialed where !reader[SecurityProperties.nodeIdentityDir].isEmpty {
+            settings.listeners[name]?.admitsOnlyNodes = true
+            if protocols[name] == .ssl, !settings[name].allowsPlaintext { continue }
+            reader.add(
+                SecurityProperties.nodeIdentityDir.name,
+                "nodes identify each other by their certificates; map the listener \(name) to SSL, without allow.plaintext"
+            )
+        }
         if let secret = reader[SecurityProperties.delegationTokenSecretKey], !secret.isEmpty {
             settings.tokenSecret = Array(secret.utf8)
         }

@@ -49,6 +49,8 @@ extension DescribeBalanceResponse: ClusterScopedResponse {}
 extension AlterBalanceResponse: ClusterScopedResponse {}
 extension DescribeNodesResponse: ClusterScopedResponse {}
 extension AlterMaintenanceResponse: ClusterScopedResponse {}
+extension AlterJoinTokensResponse: ClusterScopedResponse {}
+extension ListJoinTokensResponse: ClusterScopedResponse {}
 extension DescribeClusterResponse: ClusterScopedResponse {}
 
 /// Prints the error of an admin operation. Nil for other errors.

@@ -36,7 +36,7 @@ package enum Impact: Comparable {
         case is CreatePartitionsRequest, is AlterPartitionReassignmentsRequest, is CreateAclsRequest,
             is AlterClientQuotasRequest, is AddRaftVoterRequest, is CreateDelegationTokenRequest,
             is RenewDelegationTokenRequest, is AlterShareGroupOffsetsRequest, is AlterBalanceRequest,
-            is AlterReplicaLogDirsRequest, is AlterMaintenanceRequest:
+            is AlterReplicaLogDirsRequest, is AlterMaintenanceRequest, is AlterJoinTokensRequest:
             self = .change
         default: self = .readOnly
         }
@@ -78,6 +78,12 @@ package struct TargetCheck {
                 "warning: using \(address), because \(source ?? "--command-config") overrides \(overridden)")
         }
         Self.accepted.withLock { $0[address] = impact }
+    }
+
+    /// For a command that has checked that its requests only add, although they could also replace.
+    package func allowAdditions() throws {
+        try allow(.change)
+        Self.accepted.withLock { $0[address] = .destructive }
     }
 
     /// A command's own confirmation prompt, which names the cluster and so replaces that of `allow`.

@@ -38,6 +38,14 @@ package struct ClientConfig: Sendable {
         try tls ?? Failure.reporting { try TLSContext(TLSSettings(), role: .client) }
     }
 
+    /// The trusted certificates. Nil if the file relies on the system's.
+    package func trustedPEM() throws -> String? {
+        guard let settings = try properties.map(ClientTLS.settings), let store = settings.trustStore else {
+            return nil
+        }
+        return try TrustedCertificates(store, password: settings.trustStorePassword).pem
+    }
+
     /// The stored user that the commands authenticate as.
     package var scramUser: String? {
         guard case .password(let login, _) = credentials, login.mechanism.scram != nil,

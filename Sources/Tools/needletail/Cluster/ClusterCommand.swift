@@ -10,9 +10,10 @@ import Vocabulary
 struct ClusterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cluster",
-        abstract: "Inspect the cluster, move replicas and manage the quorum.",
+        abstract: "Set up and inspect the cluster, move replicas and manage the quorum.",
         discussion: """
             Examples:
+              needletail cluster init --host a.example
               needletail cluster status
               needletail cluster can-stop 2 --wait
               needletail cluster brokers --fenced
@@ -29,7 +30,7 @@ struct ClusterCommand: ParsableCommand {
               needletail cluster recover broker.properties
             """,
         subcommands: [
-            ClusterStatus.self, ClusterCanStop.self, ClusterDiagnostics.self, ClusterBrokers.self, ClusterNodes.self,
+            ClusterInit.self, ClusterJoin.self, ClusterToken.self, ClusterStatus.self, ClusterCanStop.self, ClusterDiagnostics.self, ClusterBrokers.self, ClusterNodes.self,
             ClusterPlan.self, ClusterActions.self, ClusterMaintenance.self, ClusterQuorum.self, ClusterAddVoter.self,
             ClusterRemoveVoter.self, ClusterTransferLeadership.self, ClusterSnapshot.self,
             ClusterCordon.self, ClusterDrain.self, ClusterRebalance.self, ClusterUnregister.self,

@@ -69,7 +69,7 @@ struct ClusterAddVoter: ParsableCommand {
     private func checkEndpoint() throws {
         let address = Endpoint(host: endpoint.host, port: Int32(endpoint.port))
         switch EndpointProbe(host: endpoint.host, port: endpoint.port) {
-        case .accepted: break
+        case .accepted, .other: break
         case .unknown: complain("warning: cannot check \(address) from here; the other voters must be able to connect to it")
         case .refused:
             throw Failure.failed(

@@ -1,6 +1,7 @@
 import Authentication
 import ClientRuntime
 import CommandSupport
+import NodeSetup
 import Vocabulary
 
 /// The client properties of a secured development cluster, and the instructions for using them.
@@ -31,8 +32,8 @@ struct DevClients {
         ]
         let header = "# Written by 'needletail dev --secure' at each start, from secrets.properties.\n"
         do throws(SystemError) {
-            let javaLines = (common + java).map { "\($0)=\(Self.escapedForJava($1))\n" }
-            try OutputFile(javaPath, secret: header + javaLines.joined()).write(replacing: true)
+            try OutputFile(javaPath, secret: header + PropertiesText.lines(common + java)).write(
+                replacing: true)
             let librdkafkaLines = (common + librdkafka).map { "\($0)=\($1)\n" }
             try OutputFile(librdkafkaPath, secret: header + librdkafkaLines.joined()).write(replacing: true)
         } catch {
@@ -62,15 +63,5 @@ struct DevClients {
             command("curl", "--cacert", security.caPath, "https://\(http)/ready"),
             TerminalLine(""),
         ]
-    }
-
-    /// Java reads the file as ISO 8859-1.
-    private static func escapedForJava(_ value: String) -> String {
-        value.utf16.map { unit in
-            if unit == UInt8(ascii: "\\") { return "\\\\" }
-            if (0x20..<0x7F).contains(unit) { return String(Unicode.Scalar(UInt8(unit))) }
-            let digits = String(unit, radix: 16)
-            return "\\u" + String(repeating: "0", count: 4 - digits.count) + digits
-        }.joined()
     }
 }

@@ -43,14 +43,16 @@ enum Password {
     }
 
     /// - Parameter path: a file, or `-` for standard input.
-    static func read(from path: String) throws -> String {
+    static func read(from path: String) throws -> String { try read(from: path, as: "password") }
+
+    static func read(from path: String, as noun: String) throws -> String {
         guard path != "-" else {
-            return try parse(readStandardInput(untilNewline: false), from: "standard input")
+            return try parse(readStandardInput(untilNewline: false), from: "standard input", as: noun)
         }
         guard let bytes = readBytes(path) else {
             throw Failure.failed("cannot read \(path): \(describe(errno))")
         }
-        return try parse(bytes, from: path)
+        return try parse(bytes, from: path, as: noun)
     }
 
     /// Reads a line from the terminal without echo.
@@ -86,7 +88,9 @@ enum Password {
     }
 
     /// Drops the byte order mark and the line ends that editors add.
-    private static func parse(_ bytes: [UInt8], from source: String) throws -> String {
+    private static func parse(_ bytes: [UInt8], from source: String, as noun: String = "password") throws
+        -> String
+    {
         var line = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? bytes.dropFirst(3) : bytes[...]
         let lineEnds = [UInt8(ascii: "\n"), UInt8(ascii: "\r")]
         while let last = line.last, lineEnds.contains(last) { line.removeLast() }
@@ -94,9 +98,9 @@ enum Password {
             let password = String(validating: line, as: UTF8.self)
         else {
             throw Failure.failed(
-                "the password from \(source) must be one line of UTF-8, at most \(bytesMax) bytes")
+                "the \(noun) from \(source) must be one line of UTF-8, at most \(bytesMax) bytes")
         }
-        if password.isEmpty { throw Failure.failed("the password from \(source) is empty") }
+        if password.isEmpty { throw Failure.failed("the \(noun) from \(source) is empty") }
         return password
     }
 }

@@ -22,7 +22,10 @@ struct UserCommand: ParsableCommand {
               needletail user delete alice
               needletail user token create
             """,
-        subcommands: [UserCreate.self, UserUpdate.self, UserList.self, UserDelete.self, TokenCommand.self])
+        subcommands: [
+            UserSetup.self, UserCreate.self, UserUpdate.self, UserList.self, UserDelete.self,
+            TokenCommand.self,
+        ])
 }
 
 struct CredentialOptions: ParsableArguments {

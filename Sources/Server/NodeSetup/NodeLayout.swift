@@ -1,0 +1,104 @@
+import ClientRuntime
+import Glibc
+
+/// Where a new node's files go, and who owns them.
+package struct NodeLayout {
+    private static let unitDirectories: [String] = ["/etc", "/usr/local/lib", "/usr/lib", "/lib"]
+    private static let samples: [String] = ["/usr", "/usr/local"].map {
+        "\($0)/share/needletail/broker.properties"
+    }
+
+    /// It holds the properties and the admin's credentials.
+    package let configDirectory: String
+    /// It holds the keys and the data, and the broker can write to it.
+    package let stateDirectory: String
+    /// The account of the systemd unit, if that is to run the node.
+    private let service: (user: uid_t, group: gid_t)?
+
+    /// - Parameter directory: absolute. Nil for the system's directories.
+    package init(directory: String?) {
+        (configDirectory, stateDirectory) = (
+            directory ?? "/etc/needletail", directory ?? "/var/lib/needletail"
+        )
+        let hasUnit: Bool = Self.unitDirectories.contains {
+            access("\($0)/systemd/system/needletail.service", F_OK) == 0
+        }
+        service =
+            directory == nil && hasUnit
+            ? getpwnam("needletail").map { ($0.pointee.pw_uid, $0.pointee.pw_gid) } : nil
+    }
+
+    package var isService: Bool { service != nil }
+    package var configFile: String { "\(configDirectory)/broker.properties" }
+    package var adminFile: String { "\(configDirectory)/admin.properties" }
+    package var tokenFile: String { "\(configDirectory)/token" }
+
+    /// Nil if there is none, or only the package's, unedited.
+    func readConfig() throws -> [UInt8]? {
+        guard let bytes = readBytes(configFile) else {
+            if errno == ENOENT { return nil }
+            throw SetupError("cannot read \(configFile): \(describe(errno))")
+        }
+        return Self.samples.contains { readBytes($0) == bytes } ? nil : bytes
+    }
+
+    /// The last step, after which the broker can start.
+    func writeConfig(_ text: String) throws {
+        guard try readConfig() == nil else { return }
+        let draft = OutputFile(configFile + ".new", secret: text)
+        try draft.write(replacing: true)
+        if let service, chown(draft.path, 0, service.group) != 0 || chmod(draft.path, 0o640) != 0 {
+            throw SetupError("cannot let the service read \(draft.path): \(describe(errno))")
+        }
+        guard rename(draft.path, configFile) == 0 else {
+            throw SetupError("cannot write \(configFile): \(describe(errno))")
+        }
+        try OutputFile.syncParent(of: configFile)
+    }
+
+    /// Changes nothing.
+    func requireWritable(_ paths: [String]) throws {
+        func check(_ path: String) throws {
+            var existing: Substring = path[...]
+            while access(String(existing), F_OK) != 0, let slash = existing.lastIndex(of: "/") {
+                existing = existing[..<slash]
+            }
+            let name: String = existing.isEmpty ? "/" : String(existing)
+            guard faccessat(AT_FDCWD, name + "/.", W_OK | X_OK, AT_EACCESS) != 0 else { return }
+            throw SetupError(
+                "cannot write to \(name): \(describe(errno)). Change its owner, or choose another --directory"
+            )
+        }
+        try [configDirectory, stateDirectory].forEach(check)
+        let exists: Bool = access(stateDirectory, F_OK) == 0
+        try actingAsOwner {
+            try paths.filter { exists || !$0.hasPrefix(stateDirectory + "/") }.forEach(check)
+        }
+    }
+
+    func createDirectories(identity: String) throws {
+        let isNew: Bool = access(stateDirectory, F_OK) != 0
+        try [configDirectory, stateDirectory].forEach(OutputFile.makeDirectories)
+        if let service, isNew || listDirectory(stateDirectory)?.isEmpty == true,
+            chown(stateDirectory, service.user, service.group) != 0
+        {
+            throw SetupError("cannot give \(stateDirectory) to the service: \(describe(errno))")
+        }
+        try actingAsOwner {
+            let mask: mode_t = umask(0o077)
+            defer { umask(mask) }
+            try OutputFile.makeDirectories(identity)
+        }
+    }
+
+    /// Root must neither own the service's files, nor follow the links that the service could place among them.
+    func actingAsOwner<Value>(_ body: () throws -> Value) throws -> Value {
+        guard let service, geteuid() == 0 else { return try body() }
+        let group: gid_t = getegid()
+        defer { _ = (seteuid(0), setegid(group)) }
+        guard setegid(service.group) == 0, seteuid(service.user) == 0 else {
+            throw SetupError("cannot act as the user needletail: \(describe(errno))")
+        }
+        return try body()
+    }
+}

@@ -1,0 +1,62 @@
+import ArgumentParser
+import ClientRuntime
+import CommandSupport
+import Glibc
+import NodeSetup
+import Vocabulary
+
+struct ClusterInit: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "init", abstract: "Create a secure cluster, with this machine as its first node.",
+        discussion: """
+            Creates a CA, the user admin, a join token and the broker's configuration, and prints the command for the \
+            other machines. It then runs the broker, unless the systemd unit is installed. It can be repeated, and never \
+            overwrites data or an edited file.
+
+            Examples:
+              needletail cluster init --host a.example
+              needletail cluster init --host a.example --rack zone-1 --keystore a.pem --ca company-ca.pem
+            """)
+
+    @OptionGroup var node: SetupOptions
+    @Option(
+        help: ArgumentHelp(
+            "The certificates of the CA that signs every node's --keystore.", valueName: "path"),
+        completion: .file())
+    var ca: String?
+    @Flag(help: "Do not check that --host leads to this machine.") var skipAddressCheck: Bool = false
+
+    func validate() throws {
+        if (ca == nil) != (node.keystore == nil) {
+            throw ValidationError("Specify both --keystore and --ca, or neither.")
+        }
+    }
+
+    func run() throws {
+        let template: NodeTemplate = try node.template()
+        let result: SetupResult = try SetupOptions.reportingErrors {
+            var first = try FirstNode(template)
+            return try first.setUp(authorityFile: ca, checksAddress: !skipAddressCheck)
+        }
+        node.report(result, template.layout)
+        if let token = result.token, let address = result.httpAddress {
+            printJoinCommand(token, through: address, file: template.layout.tokenFile)
+        } else {
+            print("To add a node, run: needletail cluster token create")
+        }
+        try node.start(result, template.layout)
+    }
+
+    /// The secret goes only to a terminal, because other output may end in a log.
+    private func printJoinCommand(_ token: String, through address: String, file: String) {
+        let suffix: String = ":\(NodeTemplate.defaultHTTPPort)"
+        let server: String = address.hasSuffix(suffix) ? String(address.dropLast(suffix.count)) : address
+        let join: String = "needletail cluster join \(Escape.shellWord(server))"
+        let rest: String = "--host NAME" + (ca == nil ? "" : " --keystore FILE")
+        print("To add two or more nodes within 24 hours, copy \(file) to each machine, and run:")
+        print("  \(join) --token-file token \(rest)")
+        guard isatty(STDOUT_FILENO) == 1 else { return }
+        print("or, without copying:")
+        print("  \(SetupOptions.tokenVariable)=\(token) \(join) \(rest)")
+    }
+}

@@ -1,0 +1,117 @@
+import ArgumentParser
+import Authentication
+import ClientRuntime
+import CommandSupport
+import Glibc
+import Metadata
+import SecurityAdmin
+import Vocabulary
+
+struct UserSetup: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "setup", abstract: "Create an application's user, its ACLs and its client settings.",
+        discussion: """
+            The file has the cluster's addresses and CA, and a generated password. For librdkafka, the CA is a second \
+            file, FILE.ca.pem. To grant more later, use 'needletail acl add'.
+
+            Examples:
+              needletail user setup shop --produce orders --output shop.properties
+              needletail user setup billing --consume orders --group billing --format librdkafka --output billing.properties
+              needletail user setup team-a --produce team-a. --consume team-a. --group team-a. --prefixed --output a.properties
+            """)
+
+    @Argument(help: "The user's name, without 'User:'.") var name: String
+    @Option(
+        help: ArgumentHelp("Let it write to this topic, and create it. May be repeated.", valueName: "topic"))
+    var produce: [String] = []
+    @Option(help: ArgumentHelp("Let it read this topic. May be repeated.", valueName: "topic")) var consume:
+        [String] = []
+    @Option(
+        help: ArgumentHelp("Let it join this consumer or share group. May be repeated.", valueName: "name"))
+    var group: [String] = []
+    @Option(help: ArgumentHelp("Let it use this transactional id. May be repeated.", valueName: "id"))
+    var transactionalID: [String] = []
+    @Flag(help: "Treat these names as prefixes.") var prefixed: Bool = false
+    @Option(help: "The client that reads the file.") var format: ClientSettings.Format = .java
+    @Option(
+        name: .shortAndLong, help: ArgumentHelp("The file to create.", valueName: "path"), completion: .file()
+    )
+    var output: String
+    @Flag(help: "If the user exists, give it a new password.") var resetPassword: Bool = false
+    @OptionGroup var connection: ConnectionOptions
+
+    func validate() throws {
+        if name.isEmpty || name.exact.hasPrefix("User:") {
+            throw ValidationError("Specify the user's name, without 'User:'.")
+        }
+        if name == "*" || name.unicodeScalars.contains(where: { $0.value <= 32 }) {
+            throw ValidationError("The user's name cannot be '*', or contain spaces or control characters.")
+        }
+        if produce.isEmpty, consume.isEmpty { throw ValidationError("Specify --produce or --consume.") }
+        for resource in produce + consume + group + transactionalID {
+            if resource.isEmpty { throw ValidationError("A name must not be empty.") }
+            guard resource.contains("*"), prefixed || resource != "*" else { continue }
+            throw ValidationError("To match a prefix, leave out the '*' and pass --prefixed.")
+        }
+    }
+
+    func run() throws {
+        let session = try AdminSession(connection)
+        let users = UserOperations(session)
+        let current = try needing(.describe) { try users.describe(name) }
+        guard current.isEmpty || resetPassword else {
+            throw Failure.failed(
+                "user \(name) already exists; pass --reset-password, which locks out the clients that have its password"
+            )
+        }
+        let password: String = Password.random()
+        let files: [OutputFile] = try ClientSettings(session, connection).files(
+            at: absolutePath(output), format, user: name, password: password)
+        if let file = files.first(where: \.exists) {
+            throw Failure.failed("\(file.path) already exists; remove it, or choose another --output")
+        }
+        try current.isEmpty ? connection.target().allowAdditions() : session.allow(.destructive)
+        var written: [OutputFile] = []
+        do {
+            // The password must not take effect before it is stored.
+            for file in files {
+                try Failure.reporting { try file.write(replacing: false) }
+                written.append(file)
+            }
+            try ACLSession(connection).create(bindings()).report("added", asJSON: false)
+        } catch {
+            for file in written { unlink(file.path) }
+            throw error
+        }
+        for mechanism in ScramMechanism.allCases {
+            let iterations: Int32 = current[mechanism] ?? ScramMechanism.defaultIterations
+            try needing(.alter) { try users.upsert(name, mechanism, password, iterations: iterations) }
+        }
+        print(
+            "\(current.isEmpty ? "created" : "updated") \(name); its settings are in \(files.map(\.path).joined(separator: " and "))"
+        )
+        if !consume.isEmpty, group.isEmpty {
+            complain("warning: without --group, \(name) can only read partitions that it assigns itself")
+        }
+    }
+
+    /// The roles are those of `acl add --producer` and `--consumer`.
+    private func bindings() -> [ACLBinding] {
+        let grants: [(ACLResourceType, [String], [ACLOperation])] = [
+            (.topic, produce, [.write, .describe, .create]), (.topic, consume, [.read, .describe]),
+            (.group, group, [.read]), (.transactionalID, transactionalID, [.write, .describe]),
+        ]
+        var bindings: Set<ACLBinding> = []
+        for (type, names, operations) in grants {
+            for (resource, operation) in names.flatMap({ name in operations.map { (name, $0) } }) {
+                bindings.insert(
+                    ACLBinding(
+                        resourceType: type, resourceName: resource.exact,
+                        patternType: prefixed ? .prefixed : .literal,
+                        principal: "User:\(name)".exact, host: ACLBinding.anyHost, operation: operation,
+                        permission: .allow))
+            }
+        }
+        return bindings.sorted()
+    }
+}
