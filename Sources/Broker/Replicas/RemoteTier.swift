@@ -1,4 +1,3 @@
-package import Metadata
 package import Partitions
 package import Vocabulary
 
@@ -14,8 +13,9 @@ package protocol RemoteTier: AnyObject {
     /// Local retention would delete up to `end` if those records were uploaded.
     func localRetentionBlocked(in partition: Partition, upTo end: Offset)
     func trim(_ partition: Partition, to start: Offset)
-    /// The change of the metadata with which a DeleteRecords begins.
-    func beginDeletion(in partition: Partition, before start: Offset) -> RemoteCommand
+    /// For DeleteRecords.
+    /// - Returns: whether the records can go like expired ones, without rewriting objects that other partitions share.
+    func beginDeletion(in partition: Partition, before start: Offset) -> Bool
     /// - Returns: whether a DeleteRecords must still wait. Nil if it need not wait at all.
     func holdDeletion(in partition: Partition, until deadline: Instant) -> (() -> Bool)?
     /// Whether the local segments are known to be intact, so that the remote copy can be given up.

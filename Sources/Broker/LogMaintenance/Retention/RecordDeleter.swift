@@ -108,10 +108,12 @@ package final class RecordDeleter: LoopService {
             }
             (resolved[position].offset, pendingCount) = (end.value, pendingCount + 1)
             let limit = max(deadline, loop.now.adding(milliseconds: Int64(PendingFsync.waitMaxMs)))
-            let command: RemoteCommand =
-                loop.remoteTier?.beginDeletion(in: partition, before: end)
-                ?? .trim(partition.key, partition.leaderEpoch, start: end)
-            controller.submit(.remote(command), deadline: limit) {
+            let (key, epoch) = (partition.key, partition.leaderEpoch)
+            let isExpiry = loop.remoteTier?.beginDeletion(in: partition, before: end) == true
+            controller.submit(
+                .remote(isExpiry ? .expire(key, epoch, start: end) : .trim(key, epoch, start: end)),
+                deadline: limit
+            ) {
                 errors[position] = $0.error.map { $0.code == .notController ? .requestTimedOut : $0.code }
                 finishOne()
             }

@@ -74,14 +74,13 @@ package final class LogUploader {
     }
 
     /// For DeleteRecords. A mirror follows its source's retention with it, which must not cost the partition its packs.
-    package func beginDeletion(in partition: Partition, before start: Offset) -> RemoteCommand {
-        let (key, epoch, log) = (partition.key, partition.leaderEpoch, partition.tier.log ?? RemoteLogState())
-        if start > max(log.start, entry(for: partition)?.packs.releasedEnd ?? 0) {
-            noteDeletion(in: partition)
-        } else if log.manifest?.packing != nil {
-            return .expire(key, epoch, start: start)
+    package func beginDeletion(in partition: Partition, before start: Offset) -> Bool {
+        let log: RemoteLogState = partition.tier.log ?? RemoteLogState()
+        guard start > max(log.start, entry(for: partition)?.packs.releasedEnd ?? 0) else {
+            return log.manifest?.packing != nil
         }
-        return .trim(key, epoch, start: start)
+        noteDeletion(in: partition)
+        return false
     }
 
     /// For followers too.

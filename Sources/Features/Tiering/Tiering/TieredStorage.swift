@@ -135,7 +135,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
 
     func trim(_ partition: Partition, to start: Offset) { retention.trim(partition, to: start) }
 
-    func beginDeletion(in partition: Partition, before start: Offset) -> RemoteCommand {
+    func beginDeletion(in partition: Partition, before start: Offset) -> Bool {
         uploader.beginDeletion(in: partition, before: start)
     }
 

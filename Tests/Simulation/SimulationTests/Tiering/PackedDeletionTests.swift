@@ -17,11 +17,12 @@ struct PackedDeletionTests {
             }
         }
         _ = try write(points: 20)
+        let erased = site.cluster.newestImage?.remote.erasedPacks
         try site.trim("t", before: 2)
-        #expect(site.cluster.newestImage?.remote.erasedPacks.isEmpty == true)
+        #expect(site.cluster.newestImage?.remote.erasedPacks == erased)
         #expect(try write(points: 2) > 0)
         try site.trim("t", before: 22)
-        #expect(site.cluster.newestImage?.remote.erasedPacks.isEmpty == false)
+        #expect(site.cluster.newestImage?.remote.erasedPacks != erased)
         #expect(try write(points: 2) == 0)
     }
 }
