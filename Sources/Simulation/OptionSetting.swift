@@ -81,6 +81,7 @@ package struct OptionSetting {
         all["latencyUs"] = range(\.network.latencyMicroseconds)
         all["spikeOnceIn"] = number(\.network.spikeOnceIn)
         all["applications"] = plain(\.runsApplications)
+        all["concurrentHandlers"] = plain(\.hasConcurrentHandlers)
         all["schemas"] = plain(\.usesSchemas)
         all["busyDevices"] = plain(\.hasBusyDevices)
         all["faultyMs"] = number(\.faultyMs)

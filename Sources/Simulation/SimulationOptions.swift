@@ -47,6 +47,8 @@ package struct SimulationOptions: Sendable {
     package var usesSchemas = false
     /// Applications use the ledger's topics through the product's own client.
     var runsApplications: Bool = false
+    /// Their consumers run several handlers at once.
+    var hasConcurrentHandlers: Bool = false
     var clusterID: String = SimulatedBroker.clusterID
     var store: StoreOptions = StoreOptions()
     var tiering: TieringOptions = TieringOptions()
@@ -83,7 +85,7 @@ package struct SimulationOptions: Sendable {
         startsAtInitialVersion = chance.once(in: 8)
         liveness = LivenessOptions.drawn(seed: seed, from: &chance)
         drawFeatures(from: &chance)
-        runsApplications = chance.once(in: 3)
+        (runsApplications, hasConcurrentHandlers) = (chance.once(in: 3), seed % 4 == 3)
         workload.topics.variesRequests = chance.once(in: 2)
         if chance.once(in: 2) {
             upgradesFrom = MetadataVersion(rawValue: .random(in: 2..<MetadataVersion.latest.rawValue, using: &chance))!

@@ -31,7 +31,7 @@ struct ControlChecks {
             ProducerRecord(topic: name, key: "k".utf8, value: "v".utf8))
         try await expect(.refused) { try await refused.value }
         try await expect(stored.value, DeliveryReceipt(partition: partition(0), offset: 10))
-        _ = await Task { try await producer.flush() }.result
+        try await Task { try await producer.flush() }.value
         try await expect(.refused) { try await producer.flush() }
         try await producer.close()
         try expect(

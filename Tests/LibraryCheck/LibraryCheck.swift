@@ -41,6 +41,8 @@ enum LibraryCheck {
         case "seeks": try await records.seeks()
         case "receipts": try await controls.receipts()
         case "handlers": try await controls.handlers()
+        case "concurrent-order": try await ConcurrencyChecks(cluster: cluster, name: scenario).order()
+        case "concurrent-prefix": try await ConcurrencyChecks(cluster: cluster, name: scenario).prefix()
         case "assignments": try await controls.assignments()
         case "rebalances": try await controls.rebalances()
         case "recreated-input": try await controls.recreatedInput()

@@ -167,6 +167,8 @@ package enum Canary: UInt8, CaseIterable, Sendable {
         case downloadsForEachFetch = 78
         /// A consumer keeps reading although it has not reached its coordinator for a session timeout.
         case keepsExpiredMembership = 79
+        /// A consumer with concurrent handlers commits a finished record that follows an unfinished one.
+        case confirmsUnfinishedRecords = 97
         /// An elected master continues while its ZooKeeper session is in doubt.
         case keepsDoubtfulLeadership = 80
         /// A follower acknowledges streamed records before they are durable.

@@ -24,6 +24,15 @@ extension Consumer {
         HandlerService(
             work: { try await self.run { try await handler($0) } }, stop: shutDownGracefully, close: close)
     }
+
+    /// The same for ``run(concurrency:_:)``.
+    public func service(
+        concurrency: Int, _ handler: @escaping @Sendable (ConsumerRecord) async throws -> Void
+    ) -> some Service {
+        HandlerService(
+            work: { try await self.run(concurrency: concurrency, handler) }, stop: shutDownGracefully,
+            close: close)
+    }
 }
 
 extension Queue {

@@ -51,7 +51,10 @@ final class ApplicationWorkload {
         cluster.topics?.create(output.spec, BlockingClient(cluster: cluster))
         var programs: [() -> any Application] = [{ [unowned self] in ProducingApplication(self) }]
         for number in 1...2 {
-            programs.append { [unowned self] in ConsumingApplication(self) }
+            programs.append { [unowned self] in
+                options.hasConcurrentHandlers
+                    ? ConcurrentApplication(self) as any Application : ConsumingApplication(self)
+            }
             programs.append { [unowned self] in CopyingApplication(self, id: "copier-\(number)") }
             programs.append { [unowned self] in LeadingApplication(self) }
         }
@@ -108,11 +111,14 @@ final class ApplicationWorkload {
     }
 
     /// Reads a few records, or all that have arrived.
-    func read(_ session: ConsumerSession, into ledger: ProcessingLedger, check: (TopicPartition) -> Void)
+    func read(
+        _ session: ConsumerSession, into ledger: ProcessingLedger, atMost count: Int? = nil,
+        each: (ProcessingLedger.Input, TopicPartition, Checkpoint) -> Void
+    )
         -> [ProcessingLedger.Input]
     {
         var inputs: [ProcessingLedger.Input] = []
-        let (limit, ids) = (world.workload.pick(3, 10_000), session.partitions.topicIDs)
+        let (limit, ids) = (count ?? world.workload.pick(3, 10_000), session.partitions.topicIDs)
         do throws(SessionError) {
             if let failure = session.takeFailures().first { throw failure }
             var count = 1
@@ -127,7 +133,8 @@ final class ApplicationWorkload {
                     }
                     inputs.append(input)
                     ledger.checkOwner(of: input, is: serial)
-                    check(place)
+                    let next = ReadPosition(offset: input.offset + 1, leaderEpoch: record.leaderEpoch)
+                    each(input, place, Checkpoint(next, serial: serial))
                     return true
                 }
             }

@@ -38,7 +38,7 @@ final class ConsumingApplication: Application {
             }
             partitions.finishRebalance()
         }
-        held = workload.read(session, into: workload.read) { [self] place in
+        held = workload.read(session, into: workload.read) { [self] _, place, _ in
             if !announced.contains(place) { world.fail("records follow their assignment event", "\(place)") }
         }
         return true
@@ -89,7 +89,7 @@ final class CopyingApplication: Application {
     private func begin() {
         consumer.partitions.confirm()
         (inputs, transaction, offsets) = (
-            workload.read(consumer, into: workload.copied) { _ in }, ModelTransaction(), nil
+            workload.read(consumer, into: workload.copied) { _, _, _ in }, ModelTransaction(), nil
         )
         if inputs.isEmpty { next = .read } else { producer.begin(then: continuing(with: .write)) }
     }

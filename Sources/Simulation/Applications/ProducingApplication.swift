@@ -27,7 +27,7 @@ final class ProducingApplication: Application {
     func act() -> Bool {
         let task = tasks.randomElement(using: &world.workload)!
         if task.state.isFlushed {
-            if session.takeFailure(for: task.submitter, at: world.now) == nil {
+            if session.takeFailure(for: task.submitter) == nil {
                 workload.flushCount += 1
                 if task.unstoredCount > 0 {
                     world.fail("a flush confirms only stored records", "\(task.unstoredCount) are not")
@@ -40,7 +40,7 @@ final class ProducingApplication: Application {
         for _ in 0..<world.random(1...3) { submit(to: log, from: task) }
         if world.workload.once(in: 2) {
             task.state.isFlushing = true
-            session.flush { task.state.isFlushed = true }
+            session.flush(for: task.submitter) { task.state.isFlushed = true }
         }
         return true
     }

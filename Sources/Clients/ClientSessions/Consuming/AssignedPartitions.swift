@@ -75,6 +75,23 @@ package final class AssignedPartitions {
         }
     }
 
+    /// Marks the returned records of one partition as processed.
+    func confirm(_ place: TopicPartition) {
+        for slot in held where slot.place == place {
+            slot.didProcess()
+            if slot.isRevoked { needsStep = true }
+        }
+        held.removeAll { $0.place == place }
+    }
+
+    /// The same for those that were returned before a checkpoint.
+    func confirm(_ place: TopicPartition, before checkpoint: Checkpoint) {
+        slots[place]?.didProcess(before: checkpoint)
+    }
+
+    package var hasPartitions: Bool { !slots.isEmpty }
+    package var holdsRecords: Bool { !held.isEmpty }
+
     /// The records that are not confirmed will be returned again.
     package func returnUnconfirmed() {
         for slot in exchange(&held, with: []) {

@@ -51,6 +51,7 @@ package final class ConsumerSession: ClientSession {
         partitions.unresolvedSeek(expecting: chosen)
             ?? partitions.seeksAwaitingLookup.first { cluster.view[$0] != nil }
     }
+    package var isMember: Bool { group?.leaseEnd != nil }
     package var hasFailures: Bool { !failures.isEmpty }
     package var hasWaiter: Bool { waiter != nil }
 
@@ -84,8 +85,9 @@ package final class ConsumerSession: ClientSession {
     /// Calls `waiter` once a read has something to return. The application counts as reading meanwhile.
     package func wait(then waiter: @escaping () -> Void) { self.waiter = waiter }
 
-    package func endWait(at now: Instant) {
-        readAt = now
+    /// - Parameter now: nil if the application has not been reading.
+    package func endWait(at now: Instant?) {
+        readAt = now ?? readAt
         waiter.take()?()
     }
 
@@ -120,6 +122,11 @@ package final class ConsumerSession: ClientSession {
             guard let error = partitions.takeLoss() ? .moved : omission else { return finish(result) }
             finish(.failure(error))
         }
+    }
+
+    /// Leaves out the records that are not confirmed.
+    package func commitProcessed(at now: Instant, then finish: @escaping Completion<Void>) {
+        commit(partitions.checkpoints(includesUnprocessed: false), at: now, then: finish)
     }
 
     /// All returned records, for a transaction to commit.

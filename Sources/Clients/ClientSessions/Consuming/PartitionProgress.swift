@@ -83,6 +83,13 @@ final class PartitionProgress {
 
     func didProcess() { firstUnprocessed = nil }
 
+    /// A checkpoint from before a move says nothing about the records that were returned since.
+    func didProcess(before checkpoint: Checkpoint) {
+        guard checkpoint.serial == serial, firstUnprocessed?.offset ?? .max < checkpoint.position.offset
+        else { return }
+        (firstUnprocessed, heldSerial) = (checkpoint.position, serial)
+    }
+
     func advance(to position: ReadPosition, returnsRecords: Bool) {
         if returnsRecords, let next {
             invariant(position.offset > next.offset, "\(place) has returned records before its position")

@@ -12,11 +12,12 @@ final class Deliveries {
     /// Consecutive records of one submitter share an id, so that a record costs no entry of its own.
     private final class Run {
         let submitter: Submitter?
+        let receipt: ReceiptUse?
         let finish: Completion<StoredRecord>?
         var openCount: Int = 0
 
-        init(_ submitter: Submitter?, _ finish: Completion<StoredRecord>?) {
-            (self.submitter, self.finish) = (submitter, finish)
+        init(_ submitter: Submitter?, _ receipt: ReceiptUse?, _ finish: Completion<StoredRecord>?) {
+            (self.submitter, self.receipt, self.finish) = (submitter, receipt, finish)
         }
     }
 
@@ -24,6 +25,7 @@ final class Deliveries {
 
     /// Of any record since `forgetFailures`.
     private(set) var firstFailure: SessionError?
+    var failures: FlushFailures
     private let reports: SessionReports
     private let timeoutMs: Int64
     private var runs: [Int: Run] = [:]
@@ -33,11 +35,10 @@ final class Deliveries {
     /// The last run, if more records may join it.
     private var growing: Run?
     private var flushes: [(lastID: Int, finish: () -> Void)] = []
-    private var failures: FlushFailures
     private var nextWarning: Instant = .distantPast
 
     init(timeoutMs: Int64, _ reports: SessionReports) {
-        (self.timeoutMs, self.reports, failures) = (timeoutMs, reports, FlushFailures(sharedMs: timeoutMs))
+        (self.timeoutMs, self.reports, failures) = (timeoutMs, reports, FlushFailures(keptMs: timeoutMs))
     }
 
     var isEmpty: Bool { runs.isEmpty }
@@ -47,9 +48,10 @@ final class Deliveries {
         !isAlone && growing != nil && growing?.submitter === submitter ? lastID : lastID + 1
     }
 
-    func open(_ id: Int, _ submitter: Submitter?, _ finish: Completion<StoredRecord>?) {
+    func open(_ id: Int, _ submitter: Submitter?, _ receipt: ReceiptUse?, _ finish: Completion<StoredRecord>?)
+    {
         if id == lastID, let growing { return growing.openCount += 1 }
-        let run = Run(submitter, finish)
+        let run = Run(submitter, receipt, finish)
         (runs[id], run.openCount, lastID, growing) = (run, 1, id, finish == nil ? run : nil)
     }
 
@@ -58,10 +60,7 @@ final class Deliveries {
         if isEmpty { finish() } else { flushes.append((lastID, finish)) }
     }
 
-    func takeFailure(for submitter: Submitter, isClosed: Bool, at now: Instant) -> SessionError? {
-        failures.take(for: submitter, isClosed: isClosed, at: now)
-    }
-    func forgetFailures() { (firstFailure, failures) = (nil, FlushFailures(sharedMs: timeoutMs)) }
+    func forgetFailures() { (firstFailure, failures) = (nil, FlushFailures(keptMs: timeoutMs)) }
 
     func finish(_ report: Producer.Report, at now: Instant) {
         var index = 0
@@ -90,7 +89,9 @@ final class Deliveries {
         if case .failure(let error) = result {
             firstFailure = firstFailure ?? error
             reports.count(.recordsFailed, count)
-            if let submitter = run.submitter { failures.add(error, of: submitter, at: now) }
+            if let submitter = run.submitter {
+                failures.add(error, of: submitter, receipt: run.receipt, at: now)
+            }
             if run.submitter != nil, now >= nextWarning {
                 nextWarning = now.adding(milliseconds: Self.warningMs)
                 reports.warn(.recordsFailed(error))

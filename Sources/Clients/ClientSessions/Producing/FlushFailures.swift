@@ -1,3 +1,4 @@
+import Synchronization
 import Vocabulary
 
 /// A task that submits records and flushes. Two objects with equal keys stand for the same task.
@@ -7,53 +8,78 @@ package final class Submitter {
     package init(_ key: some Hashable) { self.key = key }
 }
 
+/// Tells whether the application has asked for a record's result.
+package final class ReceiptUse: Sendable {
+    private let count: Atomic<Int> = Atomic(0)
+
+    package init() {}
+
+    fileprivate var isAwaited: Bool { count.load(ordering: .relaxed) > 0 }
+
+    package func beginWait() { count.add(1, ordering: .relaxed) }
+    package func cancelWait() { count.subtract(1, ordering: .relaxed) }
+}
+
 /// Decides which flushes report a failed record, when several tasks share a producer.
 ///
-/// The record's submitter always learns of it. Until it has, so does the next flush of any task, and for a while the
-/// first flush of every task, because a parent may flush what its child tasks have submitted. For a close,
-/// that while never ends.
+/// The next flush of the record's submitter always does. A failure that nobody is waiting for, in a flush or through a
+/// receipt, is also reported by one flush of another task, and by a close.
 struct FlushFailures {
+    /// All failures of one submitter since its last flush.
     private struct Failure {
         let error: SessionError
         let serial: Int
-        let sharedUntil: Instant
+        var keptUntil: Instant
+        /// Nil if a record had no receipt.
+        var receipts: [ReceiptUse]?
+
+        var isUnobserved: Bool { receipts?.allSatisfy(\.isAwaited) != true }
     }
 
     /// Tasks may end without a flush. Beyond this many, their old failures are forgotten.
     private static let countMax: Int = 10_000
+    private static let receiptsMax: Int = 64
 
-    private let sharedMs: Int64
+    private let keptMs: Int64
     private var failures: [AnyHashable: Failure] = [:]
-    private var newest: Failure?
-    /// The last failure before each task's last flush, and before any flush.
-    private var seen: [AnyHashable: Int] = [:]
-    private var seenByAnyone: Int = 0
+    /// The submitters whose failures no other flush has reported.
+    private var unreported: Set<AnyHashable> = []
+    private var flushing: Set<AnyHashable> = []
     private var lastSerial: Int = 0
     private var prunesAt: Int = countMax
 
-    init(sharedMs: Int64) { self.sharedMs = sharedMs }
+    init(keptMs: Int64) { self.keptMs = keptMs }
 
-    mutating func add(_ error: SessionError, of submitter: Submitter, at now: Instant) {
+    mutating func add(_ error: SessionError, of submitter: Submitter, receipt: ReceiptUse?, at now: Instant) {
         lastSerial += 1
-        newest = Failure(
-            error: failures[submitter.key]?.error ?? error, serial: lastSerial,
-            sharedUntil: now.adding(milliseconds: sharedMs))
-        failures[submitter.key] = newest
+        var failure: Failure =
+            failures[submitter.key] ?? Failure(error: error, serial: lastSerial, keptUntil: now, receipts: [])
+        let unawaited: [ReceiptUse]? = failure.receipts?.filter { !$0.isAwaited }
+        failure.receipts = receipt.flatMap { new in
+            unawaited.flatMap { $0.count < Self.receiptsMax ? $0 + [new] : nil }
+        }
+        failure.keptUntil = now.adding(milliseconds: keptMs)
+        failures[submitter.key] = failure
+        unreported.insert(submitter.key)
         guard failures.count > prunesAt else { return }
-        failures = failures.filter { $1.sharedUntil > now }
+        failures = failures.filter { $1.keptUntil > now }
+        unreported.formIntersection(failures.keys)
         prunesAt = max(Self.countMax, 2 * failures.count)
     }
 
-    mutating func take(for submitter: Submitter, isClosed: Bool = false, at now: Instant) -> SessionError? {
-        defer { seenByAnyone = lastSerial }
-        let own = failures.isEmpty ? nil : failures.removeValue(forKey: submitter.key)
-        if let own, own.serial == newest?.serial { newest = failures.values.max { $0.serial < $1.serial } }
-        guard let newest, isClosed || newest.sharedUntil > now || newest.serial > seenByAnyone else {
-            if newest == nil { seen = [:] }
-            return own?.error
+    /// Other flushes leave this submitter's failures to it, until `take` or `cancelFlush`.
+    mutating func beginFlush(of submitter: Submitter) { flushing.insert(submitter.key) }
+    mutating func cancelFlush(of submitter: Submitter) { flushing.remove(submitter.key) }
+
+    mutating func take(for submitter: Submitter, isClosed: Bool) -> SessionError? {
+        flushing.remove(submitter.key)
+        unreported.remove(submitter.key)
+        if let own = failures.removeValue(forKey: submitter.key) { return own.error }
+        let others: Set<AnyHashable> = (isClosed ? Set(failures.keys) : unreported).subtracting(flushing)
+        unreported.subtract(others)
+        let found: [Failure] = others.compactMap {
+            isClosed ? failures.removeValue(forKey: $0) : failures[$0]
         }
-        if seen.count >= Self.countMax { seen = [:] }
-        let isNew = newest.serial > seen.updateValue(lastSerial, forKey: submitter.key) ?? 0
-        return own?.error ?? (isNew ? newest.error : nil)
+        return found.filter(\.isUnobserved).min { $0.serial < $1.serial }?.error
     }
 }

@@ -53,15 +53,19 @@ package final class ProducerSession: ClientSession {
 
     // MARK: - Records
 
+    /// Looks the topic up before its first record.
+    package func follow(_ topic: String) { client.follow(topic) }
+
     /// - Parameter submitter: set if a flush must report the record's failure.
     /// - Returns: false if the buffer is full.
     package func append(
-        _ record: RecordToSend, to topic: String, from submitter: Submitter?, at now: Instant,
+        _ record: RecordToSend, to topic: String, from submitter: Submitter?, receipt: ReceiptUse? = nil,
+        at now: Instant,
         then finish: Completion<StoredRecord>? = nil
     ) -> Bool {
         let id = deliveries.nextID(for: submitter, isAlone: finish != nil)
         if let stopReason {
-            deliveries.open(id, submitter, finish)
+            deliveries.open(id, submitter, receipt, finish)
             deliveries.finish(id, count: 1, .failure(stopReason), at: now)
             return true
         }
@@ -77,7 +81,7 @@ package final class ProducerSession: ClientSession {
             guard parked.byteCount < client.producer.settings.bufferBytesMax else { return false }
             parked.add(record, to: topic, id: id, viewAge: client.cluster.viewAge, at: now)
         }
-        deliveries.open(id, submitter, finish)
+        deliveries.open(id, submitter, receipt, finish)
         return true
     }
 
@@ -85,9 +89,13 @@ package final class ProducerSession: ClientSession {
     package func waitForRoom(_ waiter: @escaping () -> Void) { roomWaiters.append(waiter) }
 
     /// Calls `finish` once all earlier records have ended. `takeFailure` then has the result.
-    package func flush(then finish: @escaping () -> Void) { deliveries.flush(then: finish) }
-    package func takeFailure(for submitter: Submitter, at now: Instant) -> SessionError? {
-        deliveries.takeFailure(for: submitter, isClosed: isClosing, at: now)
+    package func flush(for submitter: Submitter, then finish: @escaping () -> Void) {
+        deliveries.failures.beginFlush(of: submitter)
+        deliveries.flush(then: finish)
+    }
+    package func cancelFlush(of submitter: Submitter) { deliveries.failures.cancelFlush(of: submitter) }
+    package func takeFailure(for submitter: Submitter) -> SessionError? {
+        deliveries.failures.take(for: submitter, isClosed: isClosing)
     }
 
     /// Flushes, and aborts an open transaction, for whose timeout readers would otherwise wait.

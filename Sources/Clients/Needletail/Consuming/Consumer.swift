@@ -41,6 +41,7 @@ public final class Consumer: AsyncSequence, Sendable {
     private let requestTimeout: Duration
     private let isShuttingDown: Atomic<Bool> = Atomic(false)
     private let isRunning: Atomic<Bool> = Atomic(false)
+    private let isConcurrent: Atomic<Bool> = Atomic(false)
 
     /// Starts reading in the background. Without a group, it reads all partitions and commits nothing.
     public convenience init(
@@ -104,6 +105,48 @@ public final class Consumer: AsyncSequence, Sendable {
         }
     }
 
+    /// Like ``run(_:)``, with up to `concurrency` handlers at once.
+    ///
+    /// Records with the same partition and key are handled one after another, in order. Those without a key have no
+    /// order. A record is committed only when all earlier ones of its partition are processed too, also by ``commit()``.
+    /// A rebalance and a graceful shutdown wait for the records that were read, which are at most twice `concurrency`.
+    ///
+    /// If a handler throws, the others are cancelled, and this call throws. The next read continues at each partition's
+    /// first unfinished record, so it can repeat up to about 10,000 finished ones.
+    public func run(concurrency: Int, _ handler: @escaping @Sendable (ConsumerRecord) async throws -> Void)
+        async throws
+    {
+        try require((1...10_000).contains(concurrency), "concurrency must be from 1 to 10,000")
+        try require(
+            !isRunning.exchange(true, ordering: .acquiring), "another task is reading from the consumer")
+        defer { isRunning.store(false, ordering: .releasing) }
+        try Task.checkCancellation()
+        warnOfUnconfirmedRecord()
+        let pool = try thread.withLock { session, _ in
+            try require(!session.hasWaiter, "another task is reading from the consumer")
+            session.partitions.confirm()
+            isConcurrent.store(true, ordering: .relaxed)
+            return HandlerPool(thread, session.partitions, concurrency: concurrency, handler)
+        }
+        defer {
+            thread.update { session, _ in session.partitions.returnUnconfirmed() }
+            isConcurrent.store(false, ordering: .relaxed)
+        }
+        try await pool.run { [self] handlers in
+            while true {
+                guard
+                    let obstacle = try await read(
+                        atMost: pool.waitForRoom(), confirms: false, { pool.add($0) })
+                else {
+                    pool.startHandlers(in: &handlers)
+                    continue
+                }
+                if case .empty = obstacle {} else { try await pool.waitForHandlers() }
+                guard try await pass(obstacle, by: nil) else { return }
+            }
+        }
+    }
+
     /// Lets the reading task finish its records. Its next read closes the consumer, which ends ``run(_:)`` and loops.
     /// Before that, `onRebalance` gets `revoked`, and can commit.
     public func shutDownGracefully() {
@@ -114,12 +157,16 @@ public final class Consumer: AsyncSequence, Sendable {
     /// All iterators share one position. A new one passes the last record of the loop before it, and warns if that
     /// was not committed, because a consumer cannot tell whether that loop has thrown.
     public func makeAsyncIterator() -> AsyncIterator {
+        warnOfUnconfirmedRecord()
+        return AsyncIterator(consumer: self)
+    }
+
+    private func warnOfUnconfirmedRecord() {
         if let (place, offset) = thread.read({ $0.takeUnconfirmed(at: now()) }) {
             reporter.warn(
                 "A new loop passes a record that the last loop did not confirm. If its handler threw, the record is skipped; use Consumer.run.",
                 ["partition": place, "offset": offset])
         }
-        return AsyncIterator(consumer: self)
     }
 
     /// Waits for records, and returns those of one partition that have arrived.
@@ -168,9 +215,12 @@ public final class Consumer: AsyncSequence, Sendable {
         return nil
     }
 
-    /// Marks the last records as processed, and returns the next.
+    /// Returns the next records.
+    /// - Parameter confirms: marks the last ones as processed.
     @inline(__always)
-    private func read(atMost count: Int, _ accept: (consuming ConsumerRecord) -> Void) throws -> Obstacle? {
+    private func read(atMost count: Int, confirms: Bool = true, _ accept: (consuming ConsumerRecord) -> Void)
+        throws -> Obstacle?
+    {
         // First, because a cancelled task may not have processed its last record.
         try Task.checkCancellation()
         var needsStep = false
@@ -180,7 +230,7 @@ public final class Consumer: AsyncSequence, Sendable {
             try require(!session.hasWaiter, "another task is reading from the consumer")
             let (partitions, time) = (session.partitions, now())
             defer { needsStep = partitions.takeNeedForStep() }
-            partitions.confirm()
+            if confirms { partitions.confirm() }
             if isShuttingDown.load(ordering: .relaxed) {
                 partitions.announceShutdown()
                 return partitions.nextRebalance().map { .rebalance(Rebalance($0)) } ?? .closed
@@ -222,7 +272,7 @@ public final class Consumer: AsyncSequence, Sendable {
     // MARK: - Positions
 
     /// Commits all records that the consumer has returned, and the positions of its seeks.
-    /// That includes a record whose handler is still running, so other tasks should call ``commit(_:)``.
+    /// That includes a record whose handler is still running, except in ``run(concurrency:_:)``.
     /// - Throws: `conflict` if some of their partitions have moved to another member, or the coordinator does not know
     ///   their topic. The others are committed.
     public func commit() async throws {
@@ -230,19 +280,30 @@ public final class Consumer: AsyncSequence, Sendable {
         try await commit(checkpoints: nil)
     }
 
-    /// Commits this record and those before it in its partition. Any task may call it, and in any order: only a seek
-    /// moves the committed offset back.
-    ///
-    /// Set `commitsAutomatically` to false if records are processed after the next ones were read.
+    /// Commits this record and all before it in its partition, whether they are processed or not. To process records
+    /// in parallel, use ``run(concurrency:_:)``, which refuses this call. Only a seek moves the committed offset back.
     /// - Throws: `conflict` if the partition has moved since the record was read, or its topic is unknown.
     public func commit(_ record: ConsumerRecord) async throws {
         try require(record.checkpoint != nil, "the record does not come from a consumer")
+        try requireNoConcurrentRun("commit(record)")
         try await commit(checkpoints: record.checkpoint.map { [record.partition.place: $0] })
     }
 
     private func commit(checkpoints: Checkpoints?) async throws {
         defer { extendLifetime(self) }
-        try await thread.start { $0.commit(checkpoints, at: now(), then: $1) }.value()
+        try await thread.start { session, finish in
+            if isConcurrent.load(ordering: .relaxed), session.partitions.holdsRecords {
+                session.commitProcessed(at: now(), then: finish)
+            } else {
+                session.commit(checkpoints, at: now(), then: finish)
+            }
+        }.value()
+    }
+
+    func requireNoConcurrentRun(_ call: String) throws {
+        try require(
+            !isConcurrent.load(ordering: .relaxed),
+            "during run(concurrency:), \(call) would commit records whose handlers have not finished")
     }
 
     /// The partitions that this consumer reads now.

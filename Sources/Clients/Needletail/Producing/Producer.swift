@@ -64,10 +64,19 @@ public final class Producer: Sendable {
     /// The result of one submitted record.
     public struct PendingReceipt: Sendable {
         fileprivate let promise: Promise<StoredRecord>
+        fileprivate let use: ReceiptUse
 
         /// Waits for the acknowledgement, or throws the record's failure.
         public var value: DeliveryReceipt {
-            get async throws { DeliveryReceipt(try await promise.copy().value()) }
+            get async throws {
+                use.beginWait()
+                do { return DeliveryReceipt(try await promise.copy().value()) } catch let error
+                    as CancellationError
+                {
+                    use.cancelWait()
+                    throw error
+                }
+            }
         }
     }
 
@@ -145,19 +154,24 @@ public final class Producer: Sendable {
     public nonisolated(nonsending) func submitWithReceipt(_ record: ProducerRecord) async throws
         -> PendingReceipt
     {
-        let receipt = Promise<StoredRecord>()
-        try await add(record, in: nil, isSubmitted: true, receipt: receipt)
-        return PendingReceipt(promise: receipt)
+        let receipt = PendingReceipt(promise: Promise(), use: ReceiptUse())
+        try await add(record, in: nil, isSubmitted: true, receipt: receipt.promise, use: receipt.use)
+        return receipt
     }
 
     /// Waits until all earlier records are acknowledged or have failed.
-    /// - Throws: if a record has failed that this task has submitted since its last flush. It also throws, once, the
-    ///   failure of a record whose own task has not flushed yet, such as a child task.
+    /// - Throws: if a record has failed that this task has submitted since its last flush. If nobody waits for
+    ///   another task's failure, in a flush or through a receipt, one flush throws that too. So among tasks that
+    ///   share a producer, use receipts to learn about the records of child tasks.
     public func flush() async throws {
         let flushed: Promise<Void> = thread.start { session, finish in
-            if session.isClosing { finish(.failure(.closed)) } else { session.flush { finish(.success(())) } }
+            if session.isClosing { return finish(.failure(.closed)) }
+            session.flush(for: callers.current) { finish(.success(())) }
         }
-        try await flushed.value()
+        do { try await flushed.value() } catch {
+            thread.read { $0.cancelFlush(of: callers.current) }
+            throw error
+        }
         try throwFailure()
     }
 
@@ -188,6 +202,7 @@ public final class Producer: Sendable {
         try require(
             consumer?.acceptsTransactions != false,
             "the consumer needs a group, and commitsAutomatically = false")
+        try consumer?.requireNoConcurrentRun("a transaction")
         let number = try openTransaction(consuming: consumer)
         defer { thread.read { _ in callers.openTransaction = nil } }
         var offsets: ConsumedOffsets?
@@ -232,7 +247,7 @@ public final class Producer: Sendable {
     private func throwFailure() throws {
         try thread.withLock { session, _ in
             defer { callers.last = nil }
-            if let error = session.takeFailure(for: callers.current, at: now()) { throw error }
+            if let error = session.takeFailure(for: callers.current) { throw error }
         }
     }
 
@@ -243,7 +258,8 @@ public final class Producer: Sendable {
     }
 
     private nonisolated(nonsending) func add(
-        _ record: ProducerRecord, in transaction: Int?, isSubmitted: Bool, receipt: Promise<StoredRecord>?
+        _ record: ProducerRecord, in transaction: Int?, isSubmitted: Bool, receipt: Promise<StoredRecord>?,
+        use: ReceiptUse? = nil
     ) async throws {
         try require(name: record.topic, of: "a topic's name")
         try require(record.byteCount <= bufferBytes, "the record is larger than bufferBytes")
@@ -261,7 +277,8 @@ public final class Producer: Sendable {
                     "a producer with a transactionalID sends only through an open transaction")
                 let finish = receipt.map { deferred.completion(of: $0) }
                 if session.append(
-                    outgoing, to: record.topic, from: isSubmitted ? callers.current : nil, at: time,
+                    outgoing, to: record.topic, from: isSubmitted ? callers.current : nil, receipt: use,
+                    at: time,
                     then: finish)
                 {
                     return (nil, session.needsStep)

@@ -15,16 +15,18 @@ final class ProducerSessionTests {
             FakeBroker(partitions: 6))
     }
 
-    private func submit(as task: String, count: Int = 1) throws {
+    private func submit(as task: String, count: Int = 1, receipt: ReceiptUse? = nil) throws {
         let record = RecordToSend(value: Array(repeating: 0, count: 100), timestamp: 0)
         world.use { session, now in
-            for _ in 0..<count { _ = session.append(record, to: "t", from: Submitter(task), at: now) }
+            for _ in 0..<count {
+                _ = session.append(record, to: "t", from: Submitter(task), receipt: receipt, at: now)
+            }
         }
         while !world.client.isIdle, try world.advance() {}
     }
 
     private func flushFails(in task: String) -> Bool {
-        world.client.takeFailure(for: Submitter(task), at: world.now) != nil
+        world.client.takeFailure(for: Submitter(task)) != nil
     }
 
     @Test func `a failure reaches its submitter however many tasks flush first`() throws {
@@ -35,10 +37,29 @@ final class ProducerSessionTests {
         #expect(!flushFails(in: "third") && flushFails(in: "first") && !flushFails(in: "first"))
     }
 
-    @Test func `a parent learns of its child's failure after another task has`() throws {
+    @Test func `a failure that nobody waits for fails one other flush`() throws {
         world.broker.refusals = [.invalidRecord]
         try submit(as: "child")
-        #expect(flushFails(in: "other") && flushFails(in: "parent"))
+        #expect((0..<50).filter { flushFails(in: "task \($0)") } == [0])
+    }
+
+    @Test(arguments: [false, true])
+    func `a failure that is awaited through its receipt fails no other flush`(isCancelled: Bool) throws {
+        world.broker.refusals = [.invalidRecord]
+        let receipt = ReceiptUse()
+        try submit(as: "first", receipt: receipt)
+        receipt.beginWait()
+        if isCancelled { receipt.cancelWait() }
+        #expect(flushFails(in: "second") == isCancelled && flushFails(in: "first"))
+    }
+
+    @Test func `a failure is left to its submitter while that flushes`() throws {
+        world.broker.refusals = [.invalidRecord]
+        try submit(as: "first")
+        world.client.flush(for: Submitter("first")) {}
+        #expect(!flushFails(in: "second"))
+        world.client.cancelFlush(of: Submitter("first"))
+        #expect(flushFails(in: "second"))
     }
 
     @Test func `a close reports an old failure that only another task has seen`() throws {

@@ -1,0 +1,75 @@
+import Client
+import ClientSessions
+import Vocabulary
+
+/// A group member whose handlers run concurrently, and finish in any order. Now and then one of them throws.
+final class ConcurrentApplication: Application {
+    private typealias Records = ConcurrentRecords<(input: ProcessingLedger.Input, key: UInt8)>
+
+    private static let concurrency: Int = 40
+
+    private unowned let workload: ApplicationWorkload
+    private let session: ConsumerSession
+    private var records: Records
+    private var running: [Records.Job] = []
+
+    private var world: World { workload.world }
+    var sessions: [any ClientSession] { [session] }
+
+    init(_ workload: ApplicationWorkload) {
+        (self.workload, session) = (workload, workload.makeConsumer(group: "readers", isTransactional: false))
+        records = Records(session.partitions, concurrency: Self.concurrency)
+    }
+
+    func shutDown() { session.close(by: world.now.adding(milliseconds: 5000)) }
+
+    func act() -> Bool {
+        if world.workload.once(in: 30) {
+            session.partitions.returnUnconfirmed()
+            (records, running) = (Records(session.partitions, concurrency: Self.concurrency), [])
+        }
+        for _ in 0..<20 {
+            finishMost()
+            if session.partitions.nextRebalance() == nil {
+                read()
+            } else if !records.isRunning {
+                session.partitions.finishRebalance()
+            }
+            startReady()
+        }
+        return true
+    }
+
+    private func finishMost() {
+        for job in exchange(&running, with: []).shuffled(using: &world.workload) {
+            guard let record = job.record, !world.workload.once(in: 3) else {
+                running.append(job)
+                continue
+            }
+            workload.read.processed.insert(record.input)
+            records.finish(job)
+        }
+        startReady()
+    }
+
+    private func startReady() {
+        while let job = records.start() {
+            let isSameKey = { (other: Records.Job) -> Bool in
+                other.record?.key == job.record?.key && other.place == job.place
+            }
+            if running.count == Self.concurrency || running.contains(where: isSameKey) {
+                world.fail("a key has one handler at a time", "\(job.place)")
+            }
+            running.append(job)
+        }
+    }
+
+    private func read() {
+        guard records.room > 0 else { return }
+        _ = workload.read(session, into: workload.read, atMost: records.room) {
+            [self] input, place, checkpoint in
+            let key: UInt8 = UInt8(input.offset % 23)
+            records.add((input, key), key: [key], in: place, checkpoint: checkpoint)
+        }
+    }
+}

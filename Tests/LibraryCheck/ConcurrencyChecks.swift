@@ -1,0 +1,87 @@
+import Needletail
+import Synchronization
+
+/// `Consumer.run(concurrency:_:)`.
+struct ConcurrencyChecks {
+    private final class Handlers: Sendable {
+        struct State {
+            var running: Set<[UInt8]?> = []
+            var mostRunning = 0
+            var finished: [Int64] = []
+        }
+
+        let state = Mutex(State())
+
+        var finished: [Int64] { state.withLock { $0.finished } }
+
+        func handle(_ record: ConsumerRecord, for duration: Duration) async throws {
+            let isAlone = state.withLock {
+                $0.mostRunning = max($0.mostRunning, $0.running.count + 1)
+                return $0.running.insert(record.key).inserted
+            }
+            try expect(isAlone, true)
+            defer { state.withLock { _ = $0.running.remove(record.key) } }
+            try await Task.sleep(for: duration)
+            state.withLock { $0.finished.append(record.offset) }
+        }
+    }
+
+    let cluster: ClientConfiguration
+    let name: String
+
+    private func fill(_ count: Int, keys: Int) async throws -> Admin {
+        let (admin, producer) = try (Admin(cluster), Producer(cluster))
+        try await admin.createTopic(name, partitions: 1)
+        for number in 0..<count {
+            try await producer.submit(ProducerRecord(topic: name, key: "\(number % keys)", value: ""))
+        }
+        try await producer.close()
+        return admin
+    }
+
+    private func committed(_ admin: Admin) async throws -> Int64? {
+        try await admin.committedOffsets(ofGroup: name).values.first
+    }
+
+    /// A graceful shutdown in the middle leaves the rest, and nothing else, to the next member.
+    func order() async throws {
+        let (admin, handlers) = (try await fill(600, keys: 10), Handlers())
+        for last: Int64 in [300, 599] {
+            let consumer = try Consumer(cluster, topics: [name], group: name)
+            try await consumer.run(concurrency: 4) { record in
+                try await handlers.handle(record, for: .milliseconds(record.offset % 7))
+                if record.offset == last { consumer.shutDownGracefully() }
+            }
+            try await expect(committed(admin), Int64(handlers.finished.count))
+        }
+        try expect(handlers.finished.sorted(), Array(0..<600))
+        for key: Int64 in 0..<10 {
+            try expect(handlers.finished.filter { $0 % 10 == key }, Array(stride(from: key, to: 600, by: 10)))
+        }
+        try expect(handlers.state.withLock { $0.mostRunning }, 4)
+    }
+
+    /// Record 7 never finishes.
+    func prefix() async throws {
+        let (admin, handlers) = (try await fill(100, keys: 100), Handlers())
+        let consumer = try Consumer(cluster, topics: [name], group: name)
+        try await expect(.refused) {
+            try await consumer.run(concurrency: 4) { record in
+                try await handlers.handle(record, for: record.offset == 7 ? .seconds(3600) : .zero)
+                guard record.offset == 99 else { return }
+                while handlers.finished.count < 99 { try await Task.sleep(for: .milliseconds(10)) }
+                while try await committed(admin) != 7 { try await Task.sleep(for: .milliseconds(50)) }
+                try await expect(.invalidArgument) { try await consumer.commit(record) }
+                try await consumer.commit()
+                throw NeedletailError(kind: .refused, description: "the database is down")
+            }
+        }
+        try await consumer.commit()
+        try await expect(committed(admin), 7)
+        try await expectCancellation {
+            try await consumer.run(concurrency: 4) { _ in try? await Task.sleep(for: .seconds(3600)) }
+        }
+        try await expect(consumer.read(1).first?.offset, 7)
+        try await expect(.invalidArgument) { try await consumer.run(concurrency: 0) { _ in } }
+    }
+}
