@@ -29,7 +29,60 @@ package struct Output {
     package private(set) var problem: String?
     private let isTerminal = isatty(STDOUT_FILENO) == 1
 
-    package init() {}
+    private let waits: Bool
+    private var writtenCount = 0
+
+    /// - Parameter waits: false leaves all writing to `writeWithoutWaiting`, for a command that keeps a session alive.
+    package init(waits: Bool = true) { self.waits = waits }
+
+    package var pendingCount: Int { bytes.count - writtenCount }
+
+    /// How many bytes a write can pass without blocking, up to 256 KiB.
+    package var room: Int {
+        var (status, poller) = (stat(), pollfd(fd: STDOUT_FILENO, events: Int16(POLLOUT), revents: 0))
+        guard fstat(STDOUT_FILENO, &status) == 0, status.st_mode & S_IFMT != S_IFREG else {
+            return Self.roomMax
+        }
+        guard poll(&poller, 1, 0) > 0 else { return 0 }
+        var queued: Int32 = 0
+        guard status.st_mode & S_IFMT == S_IFIFO, ioctl(STDOUT_FILENO, UInt(FIONREAD), &queued) == 0 else {
+            return Int(PIPE_BUF)
+        }
+        // A pipe holds whole pages, which may be half empty.
+        let size = Int(fcntl(STDOUT_FILENO, Self.getPipeSize))
+        return min(
+            Self.roomMax, max(Int(PIPE_BUF), queued == 0 ? size : size - 2 * (Int(queued) + Int(PIPE_BUF))))
+    }
+
+    private static let roomMax = 256 << 10
+    /// F_GETPIPE_SZ, which Glibc does not export.
+    private static let getPipeSize: Int32 = 1032
+
+    /// - Returns: whether it has written anything.
+    @discardableResult
+    package mutating func writeWithoutWaiting() -> Bool {
+        let before = pendingCount
+        while pendingCount > 0, !isClosed, case let limit = min(room, pendingCount), limit > 0 {
+            let count = bytes.withUnsafeBytes { write(STDOUT_FILENO, $0.baseAddress! + writtenCount, limit) }
+            if count > 0 {
+                writtenCount += count
+            } else if errno == EAGAIN {
+                break
+            } else if errno != EINTR {
+                didFail()
+            }
+        }
+        if pendingCount == 0 || isClosed {
+            bytes.removeAll(keepingCapacity: true)
+            writtenCount = 0
+        }
+        return pendingCount < before
+    }
+
+    private mutating func didFail() {
+        isClosed = true
+        if errno != EPIPE { problem = String(cString: strerror(errno)) }
+    }
 
     package mutating func append(line: String) { append(line: TerminalLine(line)) }
     package mutating func append(line: JSON) { append(line: TerminalLine(line)) }
@@ -51,14 +104,11 @@ package struct Output {
     /// Only for numbers and for bytes that the user asked for, such as the text of a template.
     package mutating func append(verbatim more: some Sequence<UInt8>) {
         bytes.append(contentsOf: more)
-        if bytes.count >= 64 * 1024 { flush() }
+        if waits, bytes.count >= 64 * 1024 { flush() }
     }
 
     package mutating func flush() {
-        if !bytes.isEmpty, !isClosed, !writeAll(1, bytes) {
-            isClosed = true
-            if errno != EPIPE { problem = String(cString: strerror(errno)) }
-        }
+        if !bytes.isEmpty, !isClosed, !writeAll(1, bytes) { didFail() }
         bytes.removeAll(keepingCapacity: true)
     }
 }

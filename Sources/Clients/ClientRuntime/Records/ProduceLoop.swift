@@ -1,4 +1,5 @@
 package import Client
+package import ClientSessions
 package import TLS
 import Vocabulary
 
@@ -6,7 +7,8 @@ import Vocabulary
 package final class ProduceLoop {
     package enum SendError: Error { case unreachable(String), unknownPartition(Int32) }
 
-    package let driver: SocketDriver<ProducerClient>
+    package let driver: SocketDriver<ProducerSession>
+    package let session: ProducerSession
     package let topic: String
     package private(set) var input: RecordInput
     private let explain: (ClientError) -> String
@@ -18,12 +20,12 @@ package final class ProduceLoop {
     private var isWatching = false
     private var isUnauthorized = false
 
-    /// A record's id holds its line number above its size, which is all that a delivery report needs.
-    private static let sizeBits = 29
+    /// Consecutive failures with one cause, which share a message.
+    private var failures: (error: SessionError, first: Int, last: Int, count: Int)?
 
     /// - Parameter explain: describes why records were not delivered.
-    package init(_ client: ProducerClient, tls: TLSContext?, topic: String, input: RecordInput, explain: @escaping (ClientError) -> String) {
-        driver = SocketDriver([client], tls: tls)
+    package init(_ session: ProducerSession, tls: TLSContext?, topic: String, input: RecordInput, explain: @escaping (ClientError) -> String) {
+        (driver, self.session) = (SocketDriver([session], tls: tls), session)
         self.topic = topic
         self.input = input
         self.explain = explain
@@ -31,7 +33,7 @@ package final class ProduceLoop {
 
     /// A broker refused the handshake or the credentials, or the client lacks a permission. Retrying does not help.
     private var isRefused: Bool { isUnauthorized || cannotConnect }
-    private var cannotConnect: Bool { driver.handshakeFailure != nil || driver.machines[0].cluster.authenticationFailure != nil }
+    private var cannotConnect: Bool { driver.handshakeFailure != nil || session.cluster.authenticationFailure != nil }
 
     /// Sends standard input and waits for the delivery reports. The topic's partitions must be known.
     package func sendInput() throws(SendError) {
@@ -47,7 +49,7 @@ package final class ProduceLoop {
             inputIsReady = !isFull && !isWatching
             driver.turn(until: inputIsReady ? now() : .distantFuture)
             if isWatching, driver.readable.contains(0) { inputIsReady = true }
-            if let reason = driver.machines[0].cluster.unreachable, delivered == 0, accepted == 0 {
+            if let reason = session.cluster.unreachable, delivered == 0, accepted == 0 {
                 throw .unreachable(reason)
             }
         }
@@ -57,26 +59,25 @@ package final class ProduceLoop {
 
     /// - Returns: whether the producer takes no more for now.
     private func offer() throws(SendError) -> Bool {
-        let outcome = driver.with(0) { client, now -> Producer.Admission in
-            let time = wallClock()
-            while let record = waiting ?? input.next(at: time) {
-                waiting = record
-                let size = (record.key?.count ?? 0) + (record.value?.count ?? 0)
-                switch client.append(record, to: topic, id: input.lines.number << Self.sizeBits | size, at: now) {
-                case .accepted:
-                    accepted += 1
-                    waiting = nil
-                case .unknownPlace where input.partition == nil && record.partition != nil:
-                    let count = client.cluster.view.topics[topic]?.partitions.count ?? 0
-                    input.rejectLine("topic \(topic) has no partition \(record.partition!), only \(count) in all; add partitions, or pass --ignore partition")
-                    waiting = nil
-                case let refusal: return refusal
+        defer { driver.with(0) { _, _ in } }
+        let (time, instant) = (wallClock(), now())
+        let partitionCount = session.cluster.view.topics[topic]?.partitions.count ?? 0
+        while let record = waiting ?? input.next(at: time) {
+            waiting = record
+            if record.partition ?? 0 >= partitionCount {
+                guard input.partition == nil, let partition = record.partition else { throw .unknownPartition(record.partition ?? -1) }
+                input.rejectLine("topic \(topic) has no partition \(partition), only \(partitionCount) in all; add partitions, or pass --ignore partition")
+            } else {
+                let (line, size) = (input.lines.number, (record.key?.count ?? 0) + (record.value?.count ?? 0))
+                let isAccepted = session.append(record, to: topic, from: nil, at: instant) { [unowned self] in
+                    didFinish(line: line, size: size, $0)
                 }
+                guard isAccepted else { return true }
+                accepted += 1
             }
-            return .accepted
+            waiting = nil
         }
-        if outcome == .unknownPlace { throw .unknownPartition(waiting?.partition ?? -1) }
-        return outcome == .full
+        return false
     }
 
     private func setWatching(_ wanted: Bool) {
@@ -89,38 +90,43 @@ package final class ProduceLoop {
         }
     }
 
+    private func didFinish(line: Int, size: Int, _ result: Result<StoredRecord, SessionError>) {
+        guard case .failure(let error) = result else {
+            input.rejects?.finish(line, isRejected: false)
+            return (delivered, deliveredBytes) = (delivered + 1, deliveredBytes + size)
+        }
+        input.rejects?.finish(line, isRejected: true)
+        failed += 1
+        if failures?.error != error { collect() }
+        failures = (error, failures?.first ?? line, line, 1 + (failures?.count ?? 0))
+    }
+
     private func collect() {
-        for report in driver.with(0, { client, _ in client.takeReports() }) {
-            if let rejects = input.rejects {
-                for id in report.ids { rejects.finish(id >> Self.sizeBits, isRejected: report.error != nil) }
-            }
-            if let error = report.error {
-                failed += report.ids.count
-                if !isUnauthorized { input.report("\(Self.lines(of: report.ids)): \(report.place): \(explain(error))") }
-                if case .broker(let code, _) = error, [.topicAuthorizationFailed, .clusterAuthorizationFailed].contains(code) { isUnauthorized = true }
-            } else {
-                delivered += report.ids.count
-                deliveredBytes += report.ids.reduce(0) { $0 + $1 & (1 << Self.sizeBits - 1) }
-            }
+        _ = session.reports.takeWarnings()
+        guard let (error, first, last, count) = failures.take(), !isUnauthorized else { return }
+        let lines = count == 1 ? "line \(first)" : last - first + 1 == count ? "lines \(first) to \(last)" : "\(count) of lines \(first) to \(last)"
+        switch error {
+        case .partition(let place, let cause): report(cause, of: "\(lines): \(place)")
+        case .topic(let name, let cause): report(cause, of: "\(lines): \(name)")
+        default: input.report("\(lines): \(error)")
         }
     }
 
-    private static func lines(of ids: [Int]) -> String {
-        let (first, last) = (ids[0] >> sizeBits, ids[ids.count - 1] >> sizeBits)
-        if ids.count == 1 { return "line \(first)" }
-        return last - first + 1 == ids.count ? "lines \(first) to \(last)" : "\(ids.count) of lines \(first) to \(last)"
+    private func report(_ error: ClientError, of subject: String) {
+        input.report("\(subject): \(explain(error))")
+        if case .broker(let code, _) = error, [.topicAuthorizationFailed, .clusterAuthorizationFailed].contains(code) { isUnauthorized = true }
     }
 
     private func finish() {
-        driver.perform(0) { client, now in client.flush(at: now) }
+        driver.with(0) { session, _ in session.close(by: .distantFuture) }
         // Who was interrupted waits a moment for what is under way, and not for a broker that may never come back.
         var giveUpAt = Instant.distantFuture
-        while !driver.machines[0].producer.isEmpty, now() < giveUpAt, !cannotConnect {
+        while !session.isIdle, now() < giveUpAt, !cannotConnect {
             if driver.isInterrupted, giveUpAt == .distantFuture { giveUpAt = now().adding(milliseconds: 3000) }
             driver.turn(until: giveUpAt)
             collect()
         }
         collect()
-        if !driver.machines[0].producer.isEmpty { failed = accepted - delivered }
+        if !session.isIdle { failed = accepted - delivered }
     }
 }

@@ -1,6 +1,6 @@
 import ArgumentParser
 import Client
-import ClientRuntime
+package import ClientRuntime
 import ClientSessions
 import Vocabulary
 package import ZooKeeper
@@ -69,6 +69,15 @@ package final class ZnodeSession {
         while events.isEmpty, !driver.isInterrupted { try turn(until: .distantFuture, isInterruptible: true) }
         defer { events = [] }
         return events
+    }
+
+    /// Keeps the session alive while standard output is full.
+    package func write(_ output: inout Output) throws {
+        output.writeWithoutWaiting()
+        while output.pendingCount > 0, !driver.isInterrupted {
+            try driver.awaitingOutput { try turn(until: .distantFuture, isInterruptible: true) }
+            output.writeWithoutWaiting()
+        }
     }
 
     /// Keeps the session alive until the user interrupts.

@@ -18,7 +18,7 @@ struct ConsumeCommand: ParsableCommand {
 
             With --group, joins a consumer group and resumes from its committed offsets. --from and \
             --timestamp then apply only to partitions without one. An offset is committed after its record \
-            is printed.
+            is printed. A member whose output takes nothing for 5 minutes leaves the group until it does.
 
             --format is 'value', 'key-value' (tab-separated), 'json' (one object per line, with keyBase64 \
             and valueBase64 for data that is not UTF-8) or a template. A template may contain %t topic, %p \
@@ -104,7 +104,7 @@ struct ConsumeCommand: ParsableCommand {
         (settings.fetch.readsCommitted, settings.fetch.prefetchBytesMax) = (!uncommitted, 8 << 20)
         if !follow { (settings.ends, settings.fetch.patienceMs) = (limits, connection.requestTimeout) }
         settings.group = group.map { ConsumerSettings.Group(name: $0, memberID: "needletail-\(UInt64.random(in: 0 ... .max))") }
-        settings.group?.processingTimeoutMs = 60_000
+        settings.group?.processingTimeoutMs = 300_000
         if settings.start != .end { settings.group?.commitsStart = false }
         var cluster = try connection.settings(clientID: Self.clientID)
         // Nothing else reveals added partitions.

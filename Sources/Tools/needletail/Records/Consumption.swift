@@ -16,6 +16,7 @@ final class Consumption {
     private let printer: RecordPrinter
     private let options: ConsumeCommand
     private var failures: [TopicPartition: ClientError] = [:]
+    private var idleWarningAt: Instant?
     private var unavailable: Set<TopicPartition> = []
 
     init(_ session: ConsumerSession, tls: TLSContext?, _ printer: RecordPrinter, _ options: ConsumeCommand) {
@@ -29,6 +30,7 @@ final class Consumption {
 
     func run() throws {
         let outcome = Result { try read() }
+        finishOutput()
         let isHurried = driver.isInterrupted || (try? outcome.get()) == nil
         let interrupts = driver.interruptCount
         driver.with(0) {
@@ -59,14 +61,39 @@ final class Consumption {
             let hasMore: Bool
             do { hasMore = try printer.print(from: session) } catch { return try handle(error) }
             var isReady = hasMore
-            session.wait { isReady = true }
+            if printer.isBlocked { session.endWait(at: nil) } else { session.wait { isReady = true } }
             driver.with(0) { _, _ in }
             try handleReports()
             if printer.isStopped || (options.follow ? !failures.isEmpty : session.isFinished) { return }
-            driver.turn(until: isReady ? now() : .distantFuture)
+            if printer.isBlocked {
+                driver.awaitingOutput { driver.turn() }
+            } else {
+                driver.turn(until: isReady ? now() : .distantFuture)
+            }
             try driver.requireAccess(session.cluster)
             try handleReports()
             try checkOutages()
+            checkAssignment()
+        }
+    }
+
+    /// After an interrupt, it gives a stalled reader only a moment.
+    private func finishOutput() {
+        var deadline: Instant = .distantFuture
+        while !printer.writePending(of: session), printer.isBlocked, now() < deadline {
+            if driver.isInterrupted { deadline = min(deadline, now().adding(milliseconds: Self.graceMs)) }
+            driver.awaitingOutput { driver.turn(until: deadline) }
+        }
+    }
+
+    private func checkAssignment() {
+        guard session.isMember, !session.partitions.hasPartitions else { return idleWarningAt = nil }
+        let due: Instant = idleWarningAt ?? now().adding(milliseconds: Self.graceMs)
+        idleWarningAt = now() < due ? due : .distantFuture
+        if now() >= due {
+            complain(
+                "group \(group) has assigned no partition to this member; other members have them all. Waiting for one"
+            )
         }
     }
 
@@ -121,6 +148,14 @@ final class Consumption {
             )
         case .outage(.coordinator, let reason):
             complain("warning: the coordinator of group \(group) is unavailable (\(reason)); retrying")
+        case .readerStuck:
+            complain(
+                "warning: standard output has taken nothing for 5 minutes; leaving group \(group) until it does"
+            )
+        case .membershipExpired, .memberRemoved:
+            complain(
+                "warning: this member has lost its place in group \(group); joining again, which can repeat records"
+            )
         case .outageEnded(.coordinator): complain("reconnected to the coordinator of group \(group)")
         case .commitRefused where session.isClosing:
             complain(

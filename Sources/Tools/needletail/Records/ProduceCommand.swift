@@ -1,6 +1,7 @@
 import ArgumentParser
 import Client
 import ClientRuntime
+import ClientSessions
 import CommandSupport
 import Records
 import SchemaTool
@@ -67,7 +68,6 @@ struct ProduceCommand: ParsableCommand {
         var settings = Producer.Settings()
         settings.acks = acks.number
         settings.isIdempotent = acks == .all
-        settings.awaitsFirstAcknowledgement = true
         settings.codec = compression.codec
         settings.batchBytes = batchBytes
         settings.lingerMs = lingerMs
@@ -84,7 +84,7 @@ struct ProduceCommand: ParsableCommand {
             lines: input.lines, parser: timestamps ?? parser,
             headers: header.map { .init(key: $0.name, value: Array($0.value.utf8)) }, partition: partition, rejects: rejected)
         let loop = ProduceLoop(
-            ProducerClient(cluster: cluster, producer: settings), tls: try connection.config.load().kafkaTLS,
+            ProducerSession(cluster: cluster, settings), tls: try connection.config.load().kafkaTLS,
             topic: topic, input: records, explain: ProduceLoop.explain)
         try loop.run(isAcknowledged: acks != .none, quiet: quiet)
         try timestamps?.warnIfExpired(in: topic, connection)

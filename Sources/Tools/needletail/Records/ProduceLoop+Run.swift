@@ -1,6 +1,7 @@
 import ArgumentParser
 import Client
 import ClientRuntime
+import ClientSessions
 import CommandSupport
 import Vocabulary
 
@@ -16,9 +17,9 @@ extension ProduceLoop {
             case .unreachable(let reason): throw Failure.unavailable(reason)
             case .unknownPartition(let partition):
                 complain(
-                    "error: topic \(topic) \(partition == -1 && driver.machines[0].cluster.view.topics[topic]?.partitions.isEmpty != false ? "was deleted" : "has no partition \(partition)")"
+                    "error: topic \(topic) \(partition == -1 && session.cluster.view.topics[topic]?.partitions.isEmpty != false ? "was deleted" : "has no partition \(partition)")"
                 )
-                driver.perform(0) { client, now in client.flush(at: now) }
+                driver.with(0) { session, _ in session.close(by: .distantFuture) }
                 throw ExitCode.failure
             }
         }
@@ -36,14 +37,14 @@ extension ProduceLoop {
     }
 
     private func waitForTopic() throws {
-        driver.with(0) { client, _ in client.follow(topic) }
+        driver.with(0) { session, _ in session.follow(topic) }
         var limit = now().adding(milliseconds: Self.placeTimeoutMs)
-        let lookupLimit = now().adding(milliseconds: driver.machines[0].cluster.settings.requestTimeoutMs)
+        let lookupLimit = now().adding(milliseconds: session.cluster.settings.requestTimeoutMs)
         while true {
             if driver.isResolving, now() < lookupLimit {
                 limit = now().adding(milliseconds: Self.placeTimeoutMs)
             }
-            let cluster = driver.machines[0].cluster
+            let cluster = session.cluster
             if let topic = cluster.view.topics[topic], topic.error == .none, !topic.partitions.isEmpty {
                 break
             }
@@ -69,7 +70,7 @@ extension ProduceLoop {
     }
 
     private func report(isAcknowledged: Bool, quiet: Bool) throws {
-        let refusal = driver.refusal(driver.machines[0].cluster)
+        let refusal = driver.refusal(session.cluster)
         if let refusal { complain("error: \(refusal)") }
         if let failure = input.lines.failure { complain("error: \(failure)") }
         if let failure = input.rejects?.failure { complain("error: \(failure); stopped reading the input") }

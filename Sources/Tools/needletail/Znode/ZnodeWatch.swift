@@ -40,9 +40,9 @@ struct ZnodeWatch: ParsableCommand {
         while left > 0 {
             let events = try session.nextEvents()
             if events.isEmpty { return }
-            var output = Output()
+            var output = Output(waits: false)
             for event in events.prefix(left) { output.append(line: line(event)) }
-            output.flush()
+            try session.write(&output)
             if output.isClosed { return }
             left -= min(left, events.count)
         }
