@@ -49,3 +49,17 @@ package struct ConfigCatalogue: Sendable {
         try definition.validate(value)
     }
 }
+
+extension ConfigCatalogue {
+    /// The config that `name` may be a misspelling of.
+    package func nearestName(to name: String) -> String? {
+        Spelling.nearest(to: name, in: names, limit: max(2, name.utf8.count / 5))
+    }
+
+    /// What to append to the error for an unknown name. Empty without a good guess.
+    package func suggestion(for name: String) -> String {
+        let longer: [String] = names.filter { $0.hasPrefix(name + ".") }
+        let guesses: [String] = (1...3).contains(longer.count) ? longer : nearestName(to: name).map { [$0] } ?? []
+        return guesses.isEmpty ? "" : "; did you mean \(guesses.map { "'\($0)'" }.joined(separator: " or "))?"
+    }
+}

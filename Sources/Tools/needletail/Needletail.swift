@@ -27,11 +27,11 @@ struct Needletail: ParsableCommand {
     }
 
     static func main() {
-        if VersionFlag.isGiven(in: arguments.dropFirst(), root: self) {
+        if VersionFlag.isGiven(in: arguments.dropFirst(), root: CommandNode(type: self)) {
             return print("\(String(cString: nt_release_number())) (commit \(String(cString: nt_build_commit())))")
         }
         do {
-            var command = try parseAsRoot(separatingProperties(arguments.dropFirst()))
+            var command = try parseCommand(separatingProperties(arguments.dropFirst()))
             #if DEBUG
                 if BenchCommand.measures(command) {
                     complain("warning: this is a debug build, which is not for measuring; build with -c release")
@@ -48,6 +48,26 @@ struct Needletail: ParsableCommand {
         }
     }
 
+    private static func parseCommand(_ words: [String]) throws -> any ParsableCommand {
+        // With --help, the parser accepts any word.
+        if !words.contains("--help") {
+            do { return try parseAsRoot(words) } catch let error where exitCode(for: error) == .validationFailure {}
+        }
+        let root = CommandNode(type: self)
+        let familiar = FamiliarWords(words, root: root)
+        do { return try parseAsRoot(familiar.words) } catch let error where exitCode(for: error) == .validationFailure {
+            let advice = UsageAdvice(root: root, command: familiar.command)
+            let quoted = message(for: error).split(separator: "'")
+            if let word = familiar.unknownWord {
+                for line in advice.lines(forCommand: word) { complain(line) }
+            } else {
+                let isUnknown = quoted.count > 1 && quoted[0] == "Unknown option "
+                report(error, isUsageError: true, instead: isUnknown ? advice.lines(forOption: String(quoted[1])) : nil)
+            }
+            throw ExitCode.validationFailure
+        }
+    }
+
     /// The parser would take `-Xname=value` for an option named `Xname`.
     private static func separatingProperties(_ words: ArraySlice<String>) -> [String] {
         let options = words.prefix { $0 != "--" }
@@ -58,27 +78,18 @@ struct Needletail: ParsableCommand {
     }
 
     /// The parser would print the error unescaped, and it may quote an argument or a server's message.
-    private static func report(_ error: any Error, isUsageError: Bool) {
+    private static func report(_ error: any Error, isUsageError: Bool, instead: [String]? = nil) {
         let text = fullMessage(for: error)
         guard isUsageError else { return complain(text) }
         let lines = text.exact.split(separator: "\n", omittingEmptySubsequences: false)
         // The message comes first, then the usage. Its line breaks are the parser's unless an argument has one.
         let mayQuoteNewline = arguments.contains { $0.utf8.contains(UInt8(ascii: "\n")) }
         let joined = 1 + (mayQuoteNewline ? message(for: error).utf8.count { $0 == UInt8(ascii: "\n") } : 0)
-        complain(lines.prefix(joined).joined(separator: "\n"))
-        for (flag, ours) in kafkaFlags where message(for: error).hasPrefix("Unknown option '\(flag)'") {
-            complain("The equivalent of Kafka's \(flag) is \(ours).")
-        }
+        for line in instead ?? [lines.prefix(joined).joined(separator: "\n")] { complain(line) }
         let quoted = message(for: error).split(separator: "'")
         if quoted.count > 1, quoted[0] == "The value ", ConfigPair.hasUnit(String(quoted[1])) {
             complain("Durations take the units \(TimeSpan.unitNames). Sizes take \(ByteSize.unitNames).")
         }
         for line in lines.dropFirst(joined) { writeLine(TerminalLine(relaying: line), to: STDERR_FILENO) }
     }
-
-    private static let kafkaFlags = [
-        ("--from-beginning", "'consume --from beginning'"),
-        ("--execute", "to omit --dry-run"), ("--producer.config", "--command-config"), ("--consumer.config", "--command-config"),
-        ("--allow-principal", "--principal"), ("--deny-principal", "--principal with --deny"),
-    ]
 }

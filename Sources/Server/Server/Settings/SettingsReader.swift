@@ -146,28 +146,5 @@ struct SettingsReader: SettingSource {
     }
 
     /// The property that `name` may be a misspelling of.
-    static func nearestName(to name: String) -> String? {
-        let limit = max(2, name.utf8.count / 5)
-        return ConfigCatalogue.broker.names
-            .filter { abs($0.utf8.count - name.utf8.count) <= limit }
-            .map { (name: $0, distance: distance(name, $0)) }
-            .filter { $0.distance <= limit }
-            .min { $0.distance < $1.distance }?.name
-    }
-
-    /// How many letters must be put in, taken out or changed (Levenshtein).
-    private static func distance(_ a: String, _ b: String) -> Int {
-        let b = Array(b.utf8)
-        var row = Array(0...b.count)
-        for (i, letter) in a.utf8.enumerated() {
-            var diagonal = row[0]
-            row[0] = i + 1
-            for j in b.indices {
-                let cost = min(diagonal + (letter == b[j] ? 0 : 1), row[j] + 1, row[j + 1] + 1)
-                diagonal = row[j + 1]
-                row[j + 1] = cost
-            }
-        }
-        return row[b.count]
-    }
+    static func nearestName(to name: String) -> String? { ConfigCatalogue.broker.nearestName(to: name) }
 }

@@ -4,10 +4,12 @@ import ArgumentParser
 package struct ConfigPair: ExpressibleByArgument {
     package let name: String
     package let value: String
+    package let hadUnit: Bool
 
     package init?(argument: String) {
         guard let pair = NameAndValue(argument: argument) else { return nil }
         (name, value) = (pair.name, Self.number(pair.value, for: pair.name).map(String.init) ?? pair.value)
+        hadUnit = value != pair.value
     }
 
     /// Nil leaves the text to the broker. A fraction of a unit is never rounded to 0, which would delete everything.

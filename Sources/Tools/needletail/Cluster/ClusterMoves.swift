@@ -89,7 +89,7 @@ struct ClusterRebalance: ParsableCommand {
 
     func run() throws {
         let watch = try MoveWatch(.rebalance, moves, AdminSession(connection), connection)
-        guard watch.hasWork else { return print(watch.plan.unmet.isEmpty ? "the cluster is balanced" : "no move would improve the balance") }
+        guard watch.hasWork || moves.json else { return print(watch.plan.unmet.isEmpty ? "the cluster is balanced" : "no move would improve the balance") }
         if moves.dryRun { watch.printPlan() } else { try watch.run() }
     }
 }
@@ -140,7 +140,8 @@ struct ClusterUnregister: ParsableCommand {
         if offline.isEmpty { return }
         complain(
             "warning: broker \(id) may hold the only replica with all records of \(count(offline.count, "offline partition")): "
-                + "\(abbreviated(offline)). To keep the records, start it on its old disk and drain it.")
+                + "\(abbreviated(offline)). To keep the records, start it on its old disk and drain it; "
+                + "a node of 'cluster init' or 'cluster join' first needs 'cluster join --replace'.")
     }
 }
 
@@ -157,8 +158,10 @@ struct MoveOptions: ParsableArguments {
     var rate: ByteSize?
     @Option(help: "Maximum number of partitions to move at once.") var parallel = 20
     @Flag(help: "Print the plan without moving anything.") var dryRun = false
+    @Flag(help: "With --dry-run, print the plan as JSON.") var json = false
 
     func validate() throws {
+        if json, !dryRun { throw ValidationError("--json requires --dry-run.") }
         if parallel < 1 { throw ValidationError("--parallel must be at least 1.") }
         if let rate, rate.bytes < 1 { throw ValidationError("--rate must be at least 1 byte per second.") }
     }

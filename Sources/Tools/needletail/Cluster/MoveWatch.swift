@@ -7,6 +7,7 @@ import Client
 import ClientRuntime
 import CommandSupport
 import Glibc
+import JSONValues
 import Metadata
 import Vocabulary
 
@@ -15,13 +16,18 @@ struct MoveWatch {
     private let session: AdminSession
     private let connection: ConnectionOptions
     private let job: any BalanceJob
+    private let printsJSON: Bool
     let plan: BalancePlan
 
     /// - Throws: if the task cannot succeed, before anything has changed.
     init(
         _ task: BalanceTask, _ options: MoveOptions, _ session: AdminSession, _ connection: ConnectionOptions
     ) throws {
-        (self.session, self.connection) = (session, connection)
+        (self.session, self.connection, printsJSON) = (session, connection, options.json)
+        if let bytes = options.rate?.bytes, bytes < 1000 {
+            complain(
+                "warning: --rate \(bytes) means \(bytes) bytes per second; for megabytes, write \(bytes)MB")
+        }
         job = try session.job(
             for: BalanceIntent(
                 task, bytesPerSecond: options.rate.map { Int64($0.bytes) },
@@ -41,7 +47,19 @@ struct MoveWatch {
 
     var hasWork: Bool { !plan.moves.isEmpty || job.wasRunning }
 
+    private var planJSON: JSON {
+        let moves: [JSON] = plan.moves.map { move in
+            [
+                "topic": .string(move.partition.topic), "partition": .of(move.partition.partition),
+                "replicas": .array(move.to.map { .of($0.value) }), "bytes": .of(move.bytes),
+                "directories": .object(move.copyingLocally.map { ("\($0)", .of(move.directories[$0])) }),
+            ]
+        }
+        return ["moves": .array(moves), "bytes": .of(plan.bytes), "unmet": .strings(plan.unmet.map(\.line))]
+    }
+
     func printPlan() {
+        if printsJSON { return print(planJSON) }
         for move in plan.moves {
             let local = move.copyingLocally.map { ", into \(move.directories[$0] ?? "") on broker \($0)" }
                 .joined()

@@ -62,6 +62,7 @@ struct ConfigSet: ParsableCommand {
                 "\(stray.place): unknown config, or part of a secret; end each continued line with a backslash. Nothing was changed"
             )
         }
+        ConfigAdvice.warnOfMissingUnits(in: assignments.compactMap(ConfigPair.init))
         try options.apply(
             changes.map { ($0.name, target.catalogue == nil ? Self.level($0.value) : $0.value) }, to: target)
     }
@@ -117,6 +118,8 @@ struct ConfigChangeOptions: ParsableArguments {
         let retention = try session.retentionChange(target, changes)
         try session.alter(target, changes, validatesOnly: dryRun)
         retention?.warn()
+        session.warnOfMinimumISR(
+            in: changes.compactMap { ConfigPair(argument: "\($0.name)=\($0.value ?? "")") }, target)
         for (name, value) in changes where value != nil {
             guard let effect = target.catalogue?[name]?.effect, effect != .now else { continue }
             complain(
@@ -147,7 +150,9 @@ struct ConfigChangeOptions: ParsableArguments {
         if unknown.isEmpty { return }
         let described = Set(try session.describe(target).map(\.name))
         if let name = unknown.first(where: { !described.contains($0) }) {
-            throw Failure.failed("\(target.label) has no config '\(name)'; nothing was changed")
+            throw Failure.failed(
+                "\(target.label) has no config '\(name)'; nothing was changed\(target.catalogue?.suggestion(for: name) ?? "")"
+            )
         }
     }
 }

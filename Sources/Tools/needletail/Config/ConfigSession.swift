@@ -65,6 +65,11 @@ struct ConfigSession {
         return try RetentionChange(of: name, changes, session)
     }
 
+    func warnOfMinimumISR(in pairs: [ConfigPair], _ target: ConfigTarget) {
+        guard case .topic(let name) = target, !session.usesControllers else { return }
+        ConfigAdvice.warnOfMinimumISR(in: pairs, of: name, session)
+    }
+
     /// A broker's own values can be read only while it runs.
     func storedConfigs(of nodeID: Int32) throws -> StoredConfigs {
         func values(_ target: ConfigTarget, _ source: ConfigSource) throws -> StoredConfigs.Values {
@@ -97,6 +102,7 @@ struct ConfigSession {
     private func failure(_ code: ErrorCode, _ message: String?, _ target: ConfigTarget, operation: String)
         -> ExitCode
     {
+        let message = ConfigAdvice.explain(message)
         if case .topic(let name) = target { return Failure.failed(topicProblem(name, code, message)) }
         let resource = target.resource.kind == .group ? "the group" : "the cluster"
         return Failure.failed(

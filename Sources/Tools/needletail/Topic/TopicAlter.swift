@@ -55,6 +55,7 @@ struct TopicAlter: ParsableCommand {
         let session = try AdminSession(connection)
         if !config.isEmpty || !deleteConfig.isEmpty {
             let changes: [(name: String, value: String?)] = config.map { ($0.name, $0.value) } + deleteConfig.map { ($0, nil) }
+            ConfigAdvice.warnOfMissingUnits(in: config)
             let retention = try RetentionChange(of: name, changes, session)
             let request = AdminRequests.alterTopicConfigs(
                 name, set: config.map { ($0.name, $0.value) }, delete: deleteConfig)
@@ -62,6 +63,7 @@ struct TopicAlter: ParsableCommand {
             for answer in response.responses { try check(answer.errorCode, answer.errorMessage) }
             for pair in config { print("\(name): \(pair.name)=\(pair.value)") }
             retention?.warn()
+            if replicationFactor == nil { ConfigAdvice.warnOfMinimumISR(in: config, of: name, session) }
             if !deleteConfig.isEmpty { try reportDeletions(session) }
         }
         if let partitions {
@@ -88,13 +90,13 @@ struct TopicAlter: ParsableCommand {
             if known.isEmpty || known.contains(key) || ConfigCatalogue.topic.unlistedNames.contains(key) {
                 print("\(name): \(key) reset to its default")
             } else {
-                complain("warning: unknown topic config '\(key)'")
+                complain("warning: unknown topic config '\(key)'\(ConfigCatalogue.topic.suggestion(for: key))")
             }
         }
     }
 
     private func check(_ code: Int16, _ message: String?) throws {
         guard code != 0 else { return }
-        throw Failure.failed(topicProblem(name, .of(code), message))
+        throw Failure.failed(topicProblem(name, .of(code), ConfigAdvice.explain(message)))
     }
 }

@@ -37,6 +37,7 @@ struct TopicCreate: ParsableCommand {
     }
 
     func run() throws {
+        ConfigAdvice.warnOfMissingUnits(in: config)
         let session = try AdminSession(connection)
         let request = AdminRequests.createTopics(
             names, partitions: partitions ?? -1, replicationFactor: replicationFactor ?? -1,
@@ -47,9 +48,10 @@ struct TopicCreate: ParsableCommand {
             let code = ErrorCode.of(topic.errorCode)
             if code == .none || (code == .topicAlreadyExists && ifNotExists) {
                 report(topic, isNew: code == .none)
+                ConfigAdvice.warnOfMinimumISR(in: config, of: topic.name) { Int(topic.replicationFactor) }
             } else {
                 failed = true
-                complain("error: \(topicProblem(topic.name, code, topic.errorMessage))")
+                complain("error: \(topicProblem(topic.name, code, ConfigAdvice.explain(topic.errorMessage)))")
             }
         }
         if failed { throw ExitCode.failure }
