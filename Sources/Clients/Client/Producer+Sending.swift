@@ -34,7 +34,7 @@ extension Producer {
 
     /// Without idempotence two batches of a partition in flight could be swapped by a retry: then only one at a time.
     private var laneInFlightMax: Int {
-        settings.isIdempotent || settings.acks == 0 ? settings.inFlightMax : 1
+        settings.isIdempotent || settings.acks == 0 || settings.allowsReordering ? settings.inFlightMax : 1
     }
 
     private mutating func nextCall(

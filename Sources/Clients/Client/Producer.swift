@@ -19,6 +19,8 @@ package struct Producer {
         package var deliveryTimeoutMs: Int64 = 120_000
         package var retryBackoffMs: Int64 = 100
         package var inFlightMax = 5
+        /// Without idempotence, lets a partition have `inFlightMax` batches in flight, which a retry can reorder.
+        package var allowsReordering: Bool = false
         /// Sends one batch at a time to a partition until one is acknowledged. A broker may accept any sequence
         /// number from a producer that it does not know, so a later batch could overtake a rejected first one.
         package var awaitsFirstAcknowledgement = false

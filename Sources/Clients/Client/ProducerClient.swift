@@ -7,6 +7,7 @@ package struct ProducerClient: ClientMachine {
     package var cluster: Cluster
     package var producer: Producer
     private var reports: [Producer.Report] = []
+    private var throttledCount: Int = 0
     private var wakes: [LinkEffect] = []
     private static let identityToken = 0
 
@@ -46,6 +47,9 @@ package struct ProducerClient: ClientMachine {
         return reports
     }
 
+    /// Of the responses since the last call.
+    package mutating func takeThrottledCount() -> Int { exchange(&throttledCount, with: 0) }
+
     package mutating func close(at now: Instant) -> [LinkEffect] {
         cluster.closeAll()
         return cluster.takeEffects(at: now)
@@ -67,7 +71,7 @@ package struct ProducerClient: ClientMachine {
         return drain(at: now)
     }
 
-    private func event(of reply: Cluster.Reply, _ frame: RawSpan) -> Producer.Event {
+    private mutating func event(of reply: Cluster.Reply, _ frame: RawSpan) -> Producer.Event {
         var at = reply.bodyAt
         do throws(WireError) {
             if reply.token == Self.identityToken {
@@ -76,9 +80,9 @@ package struct ProducerClient: ClientMachine {
                     ? .producerID(response.producerId, epoch: response.producerEpoch)
                     : .producerIDRefused(.broker(.of(response.errorCode), nil))
             }
-            return .answered(
-                token: reply.token,
-                try ProduceResponse(frame, &at, version: reply.version).results(in: cluster.view))
+            let response = try ProduceResponse(frame, &at, version: reply.version)
+            if response.throttleTimeMs > 0 { throttledCount += 1 }
+            return .answered(token: reply.token, response.results(in: cluster.view))
         } catch {
             let malformed = ClientError.malformed("\(error)")
             return reply.token == Self.identityToken

@@ -32,6 +32,8 @@ package final class BenchMeter {
     package var scheduleEnd: Instant = .distantFuture
     /// Consumers stop fetching once they have read so many more records.
     package var readsLeft: Int = .max
+    /// Produce responses with a throttle time, including the warm-up.
+    package internal(set) var throttledCount: Int = 0
     // These start again after the warm-up.
     package internal(set) var produced: BenchTally = BenchTally()
     package internal(set) var consumed: BenchTally = BenchTally()

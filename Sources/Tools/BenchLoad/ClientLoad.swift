@@ -42,7 +42,8 @@ package final class ClientLoad: ProducingLoad {
         topics = plan.spreadsProducers ? own..<own + 1 : plan.topics.indices
         sequences = topics.map { _ in [] }
         var settings = plan.settings
-        (settings.seed, settings.awaitsFirstAcknowledgement) = (UInt64(index) + 1, true)
+        (settings.seed, settings.awaitsFirstAcknowledgement) = (UInt64(index) + 1, settings.isIdempotent)
+        settings.allowsReordering = true
         client = ProducerClient(cluster: cluster, producer: settings)
         for topic in plan.topics[topics] { client.follow(topic) }
     }
@@ -185,6 +186,7 @@ package final class ClientLoad: ProducingLoad {
     }
 
     private func collect(at now: Instant) {
+        meter.throttledCount += client.takeThrottledCount()
         for report in client.takeReports() {
             meter.produced.requests += 1
             if let error = report.error { meter.didFail(report.ids.count, "\(error)") } else { acknowledge(report, at: now) }

@@ -22,6 +22,7 @@ extension ProduceLoad {
                 return
             }
             let response = try ProduceResponse(frame, &at, version: reply.version)
+            if response.throttleTimeMs > 0 { meter.throttledCount += 1 }
             let part = response.responses.first?.partitionResponses.first
             let code = ErrorCode.of(part?.errorCode ?? -1)
             if code == .none, let flight = land(reply.token) {

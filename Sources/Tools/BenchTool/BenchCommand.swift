@@ -18,14 +18,14 @@ package struct BenchCommand: ParsableCommand {
             Throughput counts key and value bytes. 1 MB is 10^6 bytes and 1 GB is 10^9 bytes.
 
             Examples:
-              needletail bench produce --create-topic --batch-bytes 256KiB
+              needletail bench produce --temporary-topic --batch-bytes 256KiB
               needletail bench consume --topic bench --duration 10s --broker-pid 4711
-              needletail bench end-to-end --create-topic --rate 10k --json result.json
+              needletail bench end-to-end --temporary-topic --rate 10k --json result.json
               needletail bench run workload.yaml --driver kafka.yaml
               needletail bench capacity --p99 20ms
-              needletail bench queue --create-topic --workers 16
+              needletail bench queue --temporary-topic --workers 16
               needletail bench znode create --clients 16 --duration 10s
-              needletail bench compare --a k1:9092 --b k2:9092 -- produce --create-topic
+              needletail bench compare --a k1:9092 --b k2:9092 -- produce --temporary-topic
               needletail bench report before.json after.json --report report.html
               needletail bench disk /var/lib/needletail
             """,
@@ -42,11 +42,11 @@ struct BenchProduce: ParsableCommand {
         commandName: "produce", abstract: "Measure produce throughput and latency.",
         discussion: """
             Examples:
-              needletail bench produce --create-topic --partitions 6 --duration 10s
-              needletail bench produce --create-topic --rate 50k --keys 1000
+              needletail bench produce --temporary-topic --partitions 6 --duration 10s
+              needletail bench produce --temporary-topic --rate 50k --keys 1000
               needletail bench produce --compression zstd --payload compressible:0.7
-              needletail bench produce --like-client --create-topic --partitions 30
-              needletail bench produce --create-topic --report report.html
+              needletail bench produce --like-client --temporary-topic --partitions 30
+              needletail bench produce --temporary-topic --report report.html
             """)
 
     @OptionGroup(title: "Cluster") var connection: ConnectionOptions
@@ -81,6 +81,10 @@ struct BenchConsume: ParsableCommand {
     @OptionGroup(title: "Run") var timing: BenchTiming
     @OptionGroup(title: "Report") var reporting: BenchReporting
 
+    func validate() throws {
+        if topics.temporaryTopic { throw ValidationError("A temporary topic has no records to read.") }
+    }
+
     func run() throws {
         let names = try topics.prepare(connection)
         let (meter, phases) = (BenchMeter(reportsReads: true), timing.phases(defaultMs: nil))
@@ -99,8 +103,8 @@ struct BenchEndToEnd: ParsableCommand {
             Each record carries its scheduled send time and a number, so the consumers also find lost, repeated and reordered records.
 
             Examples:
-              needletail bench end-to-end --create-topic --rate 1000 --linger-ms 0
-              needletail bench end-to-end --create-topic --rate 50MB --consumers 2
+              needletail bench end-to-end --temporary-topic --rate 1000 --linger-ms 0
+              needletail bench end-to-end --temporary-topic --rate 50MB --consumers 2
             """)
 
     @OptionGroup(title: "Cluster") var connection: ConnectionOptions

@@ -19,9 +19,9 @@ struct BenchQueue: ParsableCommand {
             late it arrives. The broker's clock must agree with this machine's.
 
             Examples:
-              needletail bench queue --create-topic --workers 16
-              needletail bench queue --create-topic --workers 200 --max-records 1 --tasks 100000
-              needletail bench queue --create-topic --tasks 1000000 --delay 20s --spread 60s
+              needletail bench queue --temporary-topic --workers 16
+              needletail bench queue --temporary-topic --workers 200 --max-records 1 --tasks 100000
+              needletail bench queue --temporary-topic --tasks 1000000 --delay 20s --spread 60s
             """)
 
     enum AcquireMode: String, ExpressibleByArgument, CaseIterable {
@@ -57,7 +57,15 @@ struct BenchQueue: ParsableCommand {
     }
 
     func run() throws {
-        let topic = try topics.prepare(connection)[0]
+        let topics = topics.temporaryTopic ? topics.unique(to: GeneratorShare().makeRunID()) : topics
+        let topic = try topics.prepare(connection, replaces: !topics.temporaryTopic)[0]
+        if topics.temporaryTopic { try connection.target().allowAdditions() }
+        var isDeleted = false
+        defer {
+            if topics.temporaryTopic, !isDeleted, (try? topics.delete(AdminSession(connection))) == nil {
+                complain("error: \(topics.deletionError)")
+            }
+        }
         let group = "needletail-bench-\(getpid())-\(wallClock().milliseconds)"
         try connection.target().allow(.change)
         let queues = try QueueSession(connection)
@@ -80,6 +88,7 @@ struct BenchQueue: ParsableCommand {
         var result = try run.execute(
             kind: "queue", latencyKind: delay == nil ? "delivery to confirmed accept" : "due time to delivery"
         )
+        isDeleted = true
         if topics.deleteTopic, (try? topics.delete(AdminSession(connection))) == nil {
             result.errors[topics.deletionError] = 1
         }

@@ -27,10 +27,13 @@ struct BenchTopics: ParsableArguments {
         help: ArgumentHelp(
             "Set a property of created topics. May be repeated.", valueName: "name=value"))
     var topicConfig: [ConfigPair] = []
-    @Flag(help: "Create the topics first. Deletes existing topics with the same names.") var createTopic = false
+    @Flag(help: "Create topics with new names, and delete them afterwards. --topic is their prefix.") var temporaryTopic = false
+    @Flag(help: "Create the topics first. Deletes existing topics with the same names; at a terminal, it asks first.") var createTopic = false
     @Flag(help: "Delete the topics afterwards.") var deleteTopic = false
+    @Flag(help: "Do not ask before --create-topic deletes a topic.") var yes = false
 
-    func validate() throws {
+    mutating func validate() throws {
+        if temporaryTopic { (createTopic, deleteTopic) = (true, true) }
         if topics < 1 || partitions < 1 {
             throw ValidationError("--topics and --partitions must be at least 1.")
         }
@@ -40,6 +43,13 @@ struct BenchTopics: ParsableArguments {
     var names: [String] { topics == 1 ? [prefix] : (0..<topics).map { "\(prefix)-\($0)" } }
     var summary: String { topics == 1 ? prefix : "\(prefix)-0 to \(prefix)-\(topics - 1)" }
     var deletionError: String { "cannot delete \(summary); use 'needletail topic delete'" }
+
+    /// The same with a prefix that no other run has.
+    func unique(to run: Int) -> BenchTopics {
+        var copy = self
+        copy.topic = "\(prefix)-\(String(run, radix: 36))"
+        return copy
+    }
 
     var described: Described {
         [
@@ -54,6 +64,11 @@ struct BenchTopics: ParsableArguments {
     func prepare(_ connection: ConnectionOptions, replaces: Bool = true, didCreate: () -> Void = {}) throws -> [String] {
         let session = try AdminSession(connection)
         if createTopic {
+            if replaces, !yes, Confirmation.isTyped {
+                let view = try session.refresh(topics: names)
+                let existing = names.filter { view.topics[$0]?.partitions.isEmpty == false }
+                if !existing.isEmpty { try connection.target().confirm("--create-topic deletes \(existing.count == 1 ? "the topic \(existing[0])" : "\(existing.count) of the topics \(summary)")") }
+            }
             for name in replaces ? try delete(session) : [] { complain("warning: --create-topic deleted the existing topic \(name)") }
             for batch in batches { try create(batch, session, replaces: replaces, didCreate) }
         }
@@ -76,7 +91,7 @@ struct BenchTopics: ParsableArguments {
             if !createTopic, attempt >= 10,
                 let name = open.first(where: { view.topics[$0]?.error == .unknownTopicOrPartition })
             {
-                throw Failure.failed("topic \(name) does not exist; pass --create-topic to create it")
+                throw Failure.failed("topic \(name) does not exist; pass --create-topic to create it, or --temporary-topic")
             }
             try session.pause()
         }

@@ -125,6 +125,7 @@ def test_the_plots_show_the_result(broker: Broker, topic: str, tmp_path: Path, v
 def test_a_capacity_search_plots_latency_against_throughput(broker: Broker, tmp_path: Path, view: View) -> None:
     search = "capacity --p99 10s --rate 10 --max-rate 20 --trial 200ms --duration 400ms --warmup 0"
     trials = measure(tmp_path / "report.html", *search.split(), "-b", broker.bootstrap)["capacity"]["trials"]
+    trials.sort(key=lambda trial: trial["recordsPerSecond"])
     page = view(tmp_path / "report.html")
     assert lines(page, "capacity") == [("produce", [t["p99"] for t in trials]), ("Target: 10000 ms", [10_000] * 2)]
     assert lines(page, "capacity", "x")[0] == ("produce", [t["recordsPerSecond"] for t in trials])

@@ -139,8 +139,8 @@ def test_capacity_narrows_down_the_rate_at_which_trials_start_to_fail(bootstrap)
     capacity = measure(f"capacity --p99 10s --trial 100ms --duration 110ms --warmup 0 {load}", bootstrap)["capacity"]
     held = [trial["targetRecordsPerSecond"] for trial in capacity["trials"] if not trial["problem"]]
     confirmations = [trial["problem"] for trial in capacity["trials"] if trial["confirmation"]]
-    assert max(held) == 300 and confirmations == ["errors", "errors", None]
-    assert capacity["recordsPerSecond"] == 255
+    assert max(held) == 300 and confirmations == ["errors", "errors", None, None]
+    assert capacity["recordsPerSecond"] == 270.75
 
 
 def test_capacity_fails_if_no_rate_holds_the_target(bootstrap):

@@ -1,7 +1,6 @@
 """`cluster can-stop`, the guards of `topic delete`, and the report of a dead broker."""
 
 import json
-import pty
 import shlex
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -12,6 +11,7 @@ from confluent_kafka import KafkaException
 
 from Support.broker import binary, eventually, needletail
 from Support.clients.administration import result
+from Support.clients.commands import typed
 from Support.clients.http_api import API
 from Support.clients.librdkafka import AdminClient
 from Support.cluster import STEADY_ROLES, Cluster
@@ -72,17 +72,6 @@ def wait_until_stoppable(server, node, after):
         first = waiting.stderr.readline()
         after()
         assert first.startswith("waiting: ") and waiting.wait() == 0, first + waiting.stderr.read()
-
-
-def typed(line, answer):
-    """Runs a line in a shell with job control. Returns the exit code and what the terminal shows."""
-    master, slave = pty.openpty()
-    with open(master, "r+b", buffering=0) as screen, open(slave, "r+b", buffering=0) as terminal:
-        screen.write(f"{answer}\n".encode())
-        command = ["setsid", "--ctty", "--wait", "bash", "-mc", f"{line}; exit $?"]
-        done = subprocess.run(command, stdin=terminal, stdout=terminal, stderr=terminal, timeout=90, check=False)
-        terminal.write(b"END\n")
-        return done.returncode, b"".join(iter(screen.readline, b"END\r\n")).decode()
 
 
 @pytest.mark.parametrize(

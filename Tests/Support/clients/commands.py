@@ -36,6 +36,17 @@ def on_terminal(*arguments: object, answer: str) -> subprocess.CompletedProcess[
         os.close(slave)
 
 
+def typed(line: str, answer: str) -> tuple[int, str]:
+    """Runs a line in a shell with job control. Returns the exit code and what the terminal shows."""
+    master, slave = pty.openpty()
+    with open(master, "r+b", buffering=0) as screen, open(slave, "r+b", buffering=0) as terminal:
+        screen.write(f"{answer}\n".encode())
+        command = ["setsid", "--ctty", "--wait", "bash", "-mc", f"{line}; exit $?"]
+        done = subprocess.run(command, stdin=terminal, stdout=terminal, stderr=terminal, timeout=90, check=False)
+        terminal.write(b"END\n")
+        return done.returncode, b"".join(iter(screen.readline, b"END\r\n")).decode()
+
+
 class Follower:
     """A running `consume --follow`."""
 

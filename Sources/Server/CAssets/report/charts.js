@@ -72,7 +72,7 @@ class PlotView {
         maintainAspectRatio: false,
         devicePixelRatio: isPrinting ? 3 : undefined,
         interaction: { mode: "nearest", intersect: false },
-        scales: { x: themed(...xAxis(this.#plot.axis, points)), y: themed(...yAxis(this.#plot.unit, points)) },
+        scales: { x: themed(...xAxis(this.#plot.axis, points)), y: themed(...yAxis(this.#plot, points)) },
         plugins: {
           legend: { display: false },
           tooltip: {
@@ -136,15 +136,16 @@ function xAxis(axis, points) {
   return ["Percentile", { type: "linear", min: 0, max, ticks: { stepSize: 1, callback } }];
 }
 
-/** @param {string} unit @param {Point[]} points @returns {[string, object]} The title and the scale. */
-function yAxis(unit, points) {
+/** @param {Plot} plot @param {Point[]} points @returns {[string, object]} The title and the scale. */
+function yAxis({ unit, axis }, points) {
   const values = points.flatMap((point) => (point.y ? [point.y] : []));
   // On a linear scale, an outlier would flatten everything else.
-  if (unit !== "ms" || highest(values) <= 10 * (summarize(values)?.median ?? 0)) {
+  const hasOutliers = axis === "rate" ? values.length > 0 : highest(values) > 10 * (summarize(values)?.median ?? 0);
+  if (unit !== "ms" || !hasOutliers) {
     return [unit, { type: "linear", beginAtZero: true, grace: "5%", ticks: { callback: formatTick, maxTicksLimit: 7 } }];
   }
   const low = Math.floor(Math.log10(values.reduce((a, b) => Math.min(a, b))));
-  const high = Math.ceil(Math.log10(highest(values)));
+  const high = Math.max(low + 1, Math.ceil(Math.log10(highest(values))));
   const afterBuildTicks = (/** @type {any} */ scale) => {
     scale.ticks = Array.from({ length: high - low + 1 }, (_, index) => ({ value: 10 ** (low + index) }));
   };

@@ -58,7 +58,7 @@ function plotSections(subjects) {
   const rounds = subjects.some((subject) => subject.runs.length > 1)
     ? "Solid lines show each side's round with the median throughput, and faint lines its other rounds." : "";
   const groups = [
-    { title: "Capacity", plots: capacityPlots(subjects), text: "Each point is a trial. The other plots show the last run." },
+    { title: "Capacity", plots: capacityPlots(subjects), text: "Each point is a trial. The other plots show the confirming run." },
     { title: "Throughput", plots: throughputPlots(subjects), text: rounds },
     { title: "Latency", plots: latencyPlots(subjects), text: `${latencyMeaning(subjects)} ${rounds}` },
   ]

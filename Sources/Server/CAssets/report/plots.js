@@ -145,7 +145,7 @@ function latencyPlots(subjects) {
 function capacityPlots(subjects) {
   /** @param {Result} run @returns {Point[]} */
   const trials = (run) =>
-    [...(run.capacity?.trials ?? [])].sort((a, b) => a.targetRecordsPerSecond - b.targetRecordsPerSecond).map((trial) => {
+    [...(run.capacity?.trials ?? [])].sort((a, b) => a.recordsPerSecond - b.recordsPerSecond).map((trial) => {
       const verdict = trial.problem ?? (trial.confirmation ? "confirmed" : "held");
       const caption = `Target of ${fixed(trial.targetRecordsPerSecond, 0)} records/s: ${verdict}`;
       return { x: trial.recordsPerSecond, y: trial.p99 ?? null, caption };

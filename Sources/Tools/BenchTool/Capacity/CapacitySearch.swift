@@ -20,6 +20,7 @@ struct CapacitySearch {
         /// Why the rate did not hold.
         let problem: String?
         let isClientBusy: Bool
+        let isThrottled: Bool
     }
 
     struct Outcome {
@@ -31,8 +32,8 @@ struct CapacitySearch {
 
     private static let resolution: Double = 1.05
     private static let rateMin: Double = 10
-    /// The fractions of the trials' best rate at which to attempt the confirmation.
-    private static let confirmationSteps: [Double] = [1, 0.95, 0.85, 0.7, 0.5, 0.25]
+    /// By how much each failed confirmation lowers the rate at least, until one holds.
+    private static let confirmationSteps: [Double] = [0.95, 0.9, 0.8, 0.7, 0.5]
     private static let trialDrainMs: Int64 = 2000
 
     private struct Interrupted: Error {}
@@ -44,7 +45,8 @@ struct CapacitySearch {
     private let rateMax: Double
     private var outcome: Outcome
     private var last: BenchResult?
-    /// In the trials before the last.
+    private var confirmed: BenchResult?
+    /// In all trials.
     private var lostCount: Int = 0
 
     /// - Parameter workload: has the first rate to try, and the phases of the confirmation.
@@ -61,14 +63,11 @@ struct CapacitySearch {
         outcome = Outcome(targetMs: options.p99)
     }
 
-    /// - Returns: the last run's result, with the outcome of the search.
+    /// - Returns: the confirming run's result, or else the last run's, with the outcome of the search.
     mutating func run() throws -> BenchResult {
         do {
-            if let best = try bisect() {
-                outcome.rate = try Self.confirmationSteps.map { best * $0 }.first {
-                    try holds($0, isConfirmation: true)
-                }
-            }
+            if let best = try bisect() { try confirm(startingAt: best) }
+            last = confirmed ?? last
             if outcome.rate == nil { last?.errors["no rate held the target"] = 1 }
         } catch is Interrupted {
         } catch let code as ExitCode where last != nil {
@@ -81,6 +80,7 @@ struct CapacitySearch {
         }
         guard var result = last else { invariantFailed("a search ended without a trial") }
         result.capacity = outcome
+        lostCount -= result.books?.deliveries?.lost ?? 0
         if lostCount > 0 { result.errors["acknowledged records were lost in earlier trials"] = lostCount }
         return result
     }
@@ -100,6 +100,30 @@ struct CapacitySearch {
         }
     }
 
+    /// Lowers the rate until a long run holds, and then bisects again.
+    private mutating func confirm(startingAt first: Double) throws {
+        var (rate, steps): (Double, ArraySlice<Double>) = (first, Self.confirmationSteps[...])
+        var bad: Double?
+        while true {
+            if try holds(rate, isConfirmation: true) {
+                (outcome.rate, confirmed) = (rate, last)
+            } else {
+                bad = rate
+            }
+            guard let bad else { return }
+            if let good = outcome.rate {
+                // The first step down is a little wider than the resolution.
+                guard good < bad * 0.949 else { return }
+                rate = (good + bad) / 2
+            } else {
+                guard let step = steps.popFirst() else { return }
+                // A run that has fallen behind shows what the cluster sustains.
+                let reached: Double = last?.shortfall == nil ? bad : last?.recordsPerSecond ?? bad
+                rate = max(bad / 4, min(bad * step, reached))
+            }
+        }
+    }
+
     private mutating func holds(_ rate: Double, isConfirmation: Bool = false) throws -> Bool {
         var trial = workload
         trial.plan.recordsPerSecond = rate
@@ -113,7 +137,7 @@ struct CapacitySearch {
             trial.topics.deleteTopic = workload.topics.createTopic
         }
         let result = try trial.run(connection, reporting)
-        lostCount += last?.books?.deliveries?.lost ?? 0
+        lostCount += result.books?.deliveries?.lost ?? 0
         last = result
         if result.isInterrupted { throw Interrupted() }
         let latency = result.latency.count == 0 ? nil : result.latency
@@ -128,7 +152,7 @@ struct CapacitySearch {
                 rate: rate, isConfirmation: isConfirmation, seconds: result.seconds,
                 achieved: result.recordsPerSecond,
                 p50Ms: latency?.milliseconds(at: 50), p99Ms: p99, problem: problem,
-                isClientBusy: result.bottleneck != nil))
+                isClientBusy: result.bottleneck != nil, isThrottled: result.throttledRequests > 0))
         BenchProgress(isShown: reporting.progress).note(
             "\(fixed(rate, 0)) records/s: p99 \(fixed(p99 ?? .nan, 3)) ms, \(problem ?? "held")")
         if problem == "errors" {
@@ -146,6 +170,10 @@ extension CapacitySearch.Outcome {
         guard let limit = trials.filter({ $0.rate > rate }).min(by: { $0.rate < $1.rate }) else {
             return "the search stopped at --max-rate, so the capacity may be higher"
         }
+        if limit.isThrottled {
+            return
+                "the brokers throttled the run at \(fixed(limit.rate, 0)) records/s, so this is the limit of a quota or a full disk"
+        }
         return limit.isClientBusy
             ? "the client was the bottleneck at \(fixed(limit.rate, 0)) records/s, so the capacity may be higher"
             : nil
@@ -157,7 +185,8 @@ extension CapacitySearch.Outcome {
                 [
                     fixed($0.rate, 0), fixed($0.achieved, 0), fixed($0.p50Ms ?? .nan, 3),
                     fixed($0.p99Ms ?? .nan, 3), fixed($0.seconds, 1),
-                    $0.problem ?? ($0.isConfirmation ? "confirmed" : "held"),
+                    ($0.problem ?? ($0.isConfirmation ? "confirmed" : "held"))
+                        + ($0.isThrottled ? ", throttled" : ""),
                 ]
             }
     }
@@ -168,7 +197,7 @@ extension CapacitySearch.Outcome {
                 "targetRecordsPerSecond": .number($0.rate), "recordsPerSecond": .number($0.achieved),
                 "seconds": .number($0.seconds),
                 "p50": .of($0.p50Ms), "p99": .of($0.p99Ms), "confirmation": .bool($0.isConfirmation),
-                "problem": .of($0.problem),
+                "problem": .of($0.problem), "throttled": .bool($0.isThrottled),
             ]
         }
         return ["recordsPerSecond": .number(rate ?? 0), "p99TargetMs": .of(targetMs), "trials": .array(rows)]

@@ -20,7 +20,7 @@ struct BenchCompare: ParsableCommand {
             subcommand.
 
             Examples:
-              needletail bench compare --a k1:9092 --b k2:9092 -- produce --create-topic
+              needletail bench compare --a k1:9092 --b k2:9092 -- produce --temporary-topic
               needletail bench compare load.conf --a k1:9092 --b k2:9092 -- --duration 30s
               needletail bench compare load.conf --a k1:9092 --b k2:9092 --report report.html
               needletail bench compare --a zk1:2181 --b zk2:2181 -- znode set --clients 16
@@ -52,7 +52,7 @@ struct BenchCompare: ParsableCommand {
         }
         if scenario == nil, workload.isEmpty {
             throw ValidationError(
-                "Specify a scenario file, or a workload after --, such as '-- produce --create-topic'.")
+                "Specify a scenario file, or a workload after --, such as '-- produce --temporary-topic'.")
         }
     }
 

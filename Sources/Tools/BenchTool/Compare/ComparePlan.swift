@@ -34,11 +34,14 @@ struct ComparePlan {
         for option in ["--start-at", "--omb-result", "--dry-run"] where scenario.sets(option) {
             throw ValidationError("The workload must not set \(option), which applies to a single run.")
         }
-        let hasNewTopics = ["run", "capacity"].contains(scenario.command[0]) && !scenario.sets("--topic")
+        let hasNewTopics =
+            ["run", "capacity"].contains(scenario.command[0]) && !scenario.sets("--topic")
+            || scenario.sets("--temporary-topic")
         for side in sides {
             if !side.topicConfigs.isEmpty, !scenario.sets("--create-topic"), !hasNewTopics {
                 throw ValidationError(
-                    "--\(side.letter)-topic-config requires a workload with --create-topic.")
+                    "--\(side.letter)-topic-config requires a workload with --create-topic or --temporary-topic."
+                )
             }
             switch try parse(benchArguments(for: side)) {
             case let command as BenchProduce: try adopt(command.topics, command.connection)
@@ -94,7 +97,7 @@ struct ComparePlan {
             throw ValidationError(
                 "--delete-topic requires --create-topic, because the next run needs the topic.")
         }
-        createdTopics = topics.createTopic ? topics.names : []
+        createdTopics = topics.createTopic && !topics.temporaryTopic ? topics.names : []
         requestTimeoutMs = connection.requestTimeout
     }
 }

@@ -125,6 +125,7 @@ extension BenchResult {
         if kind == "run" { fields.append(("rebalances", .of(rebalances))) }
         // Automatic commits are not counted.
         if commits > 0 { fields.append(("commits", .of(commits))) }
+        if throttledRequests > 0 { fields.append(("throttledRequests", .of(throttledRequests))) }
         if let targetRate { fields.append(("targetRecordsPerSecond", .number(targetRate))) }
         if let books { fields.append(("books", .object(books.figures.map { ($0, .of($1)) }))) }
         if let broker { fields.append(("broker", usage(broker))) }

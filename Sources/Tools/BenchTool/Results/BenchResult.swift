@@ -30,6 +30,7 @@ struct BenchResult {
     // These include the records that finished afterwards.
     var recordsInAll: Int = 0
     var acknowledgedInAll: Int = 0
+    var throttledRequests: Int = 0
     var errors: [String: Int] = [:]
     /// In the order of `BenchMeter.Latency`.
     var latencies: [LatencyHistogram] = []
@@ -76,7 +77,11 @@ struct BenchResult {
         let unmeasured =
             recordsInAll == 0 && warmupRecords > 0 && !hasFailed && !isInterrupted
             ? "all records finished during the warm-up, so nothing was measured; lower --warmup" : nil
-        return [bottleneck, shortfall, moves, unmeasured, capacity?.warning].compactMap { $0 }
+        let throttled =
+            throttledRequests > 0
+            ? "the brokers throttled \(throttledRequests) produce requests, because of a quota or a full disk"
+            : nil
+        return [bottleneck, shortfall, throttled, moves, unmeasured, capacity?.warning].compactMap { $0 }
             + (books?.warnings ?? [])
     }
 }

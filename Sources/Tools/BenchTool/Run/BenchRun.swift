@@ -74,7 +74,7 @@ final class BenchRun {
 
         result.isInterrupted = isInterrupted
         result.errors = meter.errors.merging(errors, uniquingKeysWith: +)
-        result.counts.failed = meter.counts.failed
+        (result.counts.failed, result.throttledRequests) = (meter.counts.failed, meter.throttledCount)
         (result.recordsInAll, result.acknowledgedInAll, result.latencies) = (
             meter.reported.records, meter.produced.records, meter.latencies
         )

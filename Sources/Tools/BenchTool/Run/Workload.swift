@@ -48,8 +48,7 @@ struct Workload {
     func run(_ connection: ConnectionOptions, _ reporting: BenchReporting) throws -> BenchResult {
         try requireResources()
         let id = share.makeRunID()
-        var topics = topics
-        if usesNewTopics { topics.topic = "\(topics.prefix)-\(String(id, radix: 36))" }
+        let topics = usesNewTopics ? topics.unique(to: id) : topics
         var result: BenchResult
         var hasTopics = false
         do {
@@ -75,7 +74,8 @@ struct Workload {
         }
         if share.isPartial, topics.deleteTopic {
             throw Failure.failed(
-                "--delete-topic cannot be used with --generators, because the others may still be running")
+                "\(topics.temporaryTopic ? "--temporary-topic" : "--delete-topic") cannot be used with --generators, because the others may still be running"
+            )
         }
         let (clients, limit) = (
             (plan.producerCount + consumerCount) / share.count, Int(nt_raise_descriptor_limit())
@@ -170,6 +170,7 @@ extension Workload {
         self.init(
             kind: consuming == nil ? "produce" : "end-to-end", topics: topics, plan: producing.plan,
             phases: phases)
+        usesNewTopics = topics.temporaryTopic
         var random = SeededGenerator(seed: 0)
         if producing.likeClient {
             values = (0..<plan.distinctValueCount).map { _ in
