@@ -39,7 +39,7 @@ package final class Partition: Sendable {
     private let isChanged: Atomic<Bool> = Atomic(false)
     private let isUnsettled: Atomic<Bool> = Atomic(false)
     private let fetcherIndex: Atomic<Int8> = Atomic(0)
-    /// The log's start, if it was opened without its first segments.
+    /// The end of the first gap that the log was opened with.
     private let startAfterLoss: Atomic<Int64> = Atomic(-1)
     private let topicTraffic: LazyReference<TrafficCounters> = LazyReference()
     private let shard: LazyReference<ShardStatus> = LazyReference()
@@ -90,7 +90,7 @@ package final class Partition: Sendable {
         startAfterLoss.store(start.value, ordering: .relaxed)
     }
 
-    /// Missing segment files have set the log's start, and no deletion has moved it since.
+    /// The log starts right after lost records, so it may start later than any deletion has asked for.
     package var startsAfterLoss: Bool {
         let start: Int64 = startAfterLoss.load(ordering: .relaxed)
         return start >= 0 && start == tier.logStart.value

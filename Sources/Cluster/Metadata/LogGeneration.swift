@@ -35,6 +35,10 @@ package struct LogGeneration: Equatable, Sendable, CustomStringConvertible {
         description = "\(history)/\(bucket)\(isUnsettled ? Self.unsettledSuffix : "")"
     }
 
+    package var hasLostRemoteRecords: Bool {
+        description.split(separator: "/").contains { $0.hasPrefix("lost-") }
+    }
+
     /// False while the event can still cost records.
     package var isSettled: Bool { !description.hasSuffix(Self.unsettledSuffix) }
 }

@@ -73,6 +73,15 @@ package enum MirrorConfig {
             if old[source] == nil, new[promoted] == nil { return }
         }
         if new[source] == old[source], new[promoted] == nil || new[promoted] == old[promoted] { return }
+        // A source that was restored under another cluster id keeps its topic ids.
+        let ids = [old, new].map {
+            $0[source]?.split(separator: "/", omittingEmptySubsequences: false).dropFirst()
+        }
+        if ids[0] == ids[1], ids[0]?.count == 1, ids[0]?.first?.isEmpty == false,
+            new[promoted] == old[promoted]
+        {
+            return
+        }
         if let current = old[source], new[source] == nil, new[promoted] == current { return }
         throw MetadataError(
             .invalidConfig,

@@ -22,7 +22,8 @@ final class MirrorACLs {
         )
     }
 
-    /// - Parameter keepsRemoved: the source may have lost the ACLs that it lacks, so the target keeps them for now.
+    /// - Parameter keepsRemoved: the source may have lost the ACLs that it lacks, so the target keeps them. A restore may
+    ///   not bring them back, so they then count as the target's own.
     /// - Returns: how many ACLs the target lacked.
     @discardableResult
     func copy(validateOnly: Bool = false, keepsRemoved: Bool = false) throws -> Int {
@@ -48,10 +49,10 @@ final class MirrorACLs {
         }
         let removed: Set<ACLBinding> = (copied ?? []).subtracting(wanted)
         if keepsRemoved, !removed.isEmpty {
-            report.notCopied(
-                "the source has none of the mirrored topics, so the target keeps the ACLs that the source no longer has"
+            report.warnOnce(
+                "the source has none of the mirrored topics, so the target keeps the ACLs that the source no longer has; compare 'needletail acl list' after the restore"
             )
-            copied = wanted.union(removed)
+            copied = wanted
             return missing.count
         }
         for bindings in removed.sorted().chunks(of: 500) {

@@ -106,6 +106,9 @@ struct MirrorCopy: ParsableCommand {
     @Flag(help: "Exit when everything that was committed at the start is copied.")
     var once: Bool = false
 
+    @Flag(help: "Continue from a cluster that was restored from the source, and has another cluster id.")
+    var restoredSource: Bool = false
+
     @Flag(help: "Check both clusters and print what would be copied.")
     var dryRun: Bool = false
 
@@ -148,7 +151,7 @@ struct MirrorCopy: ParsableCommand {
         defer { metrics?.stop() }
         link.observer = { metrics?.update($0, report) }
         try link.connect()
-        let (inventory, missingACLs) = try session.check()
+        let (inventory, missingACLs) = try session.check(acceptsRestored: restoredSource)
         if dryRun { return try printPlan(inventory, missingACLs: missingACLs, link) }
         if once { return try session.copyOnce(intervalMs: interval.milliseconds) }
         // A signal is how a mirror that follows its source is meant to stop.

@@ -56,9 +56,8 @@ final class MirrorGroups {
         let (atSource, atTarget) = (try list(source), try list(target))
         copied = copied.filter { atSource[$0.key] != nil }
         var groups: [Group] = []
-        // The target's log starts are no later than the source's, and are read only where that matters.
-        let sourceStarts: [TopicPartition: Int64] = target.link.sourceStarts
-        var starts: [TopicPartition: Int64] = [:]
+        // The target's log starts are read only if a position is held back.
+        var starts: [TopicPartition: Int64]?
         for names in atSource.keys.sorted().chunks(of: MirrorCluster.itemsPerRequest) {
             // The target is read first, to keep the time between reading the source and committing short.
             let known = names.filter { atTarget[$0] != nil }
@@ -76,12 +75,14 @@ final class MirrorGroups {
                     let old = current[name]?[place]
                     var allowed = offset.following(old, released: released[name]?[place])
                     // Before the log's start, a consumer would reset its position, by default to the end.
-                    if allowed != offset, let held = (allowed ?? old)?.offset, held < sourceStarts[place] ?? 0
-                    {
-                        if starts[place] == nil {
-                            starts[place] = try target.bounds(of: [place])[place]?.lowerBound
+                    if allowed != offset, let held = (allowed ?? old)?.offset {
+                        if starts == nil {
+                            let view: ClusterView = try target.metadata()
+                            starts = try target.offsets(
+                                of: ends.keys.filter { view[$0]?.leader ?? .none != .none }.sorted(),
+                                at: MirrorRequests.earliest)
                         }
-                        if let start = starts[place], start > held { allowed = offset.limited(to: start) }
+                        if let start = starts?[place], start > held { allowed = offset.limited(to: start) }
                     }
                     if allowed != offset { group.heldAt[place] = max(0, (allowed ?? old)?.offset ?? 0) }
                     guard let wanted = allowed?.limited(to: ends[place]!) else { continue }
@@ -160,13 +161,16 @@ final class MirrorGroups {
     /// ListGroups silently omits the groups whose coordinator is missing.
     private func requireCoordinators(_ cluster: MirrorCluster) throws {
         try cluster.retrying {
-            if try cluster.metadata().topics["__consumer_offsets"]?.partitions.contains(where: {
-                $0.leader == .none
-            }) == true {
+            if try Self.lacksCoordinator(cluster) {
                 throw ClientError.broker(
                     .coordinatorNotAvailable, "a partition of __consumer_offsets has no leader")
             }
         }
+    }
+
+    static func lacksCoordinator(_ cluster: MirrorCluster) throws -> Bool {
+        try cluster.metadata().topics["__consumer_offsets"]?.partitions.contains { $0.leader == .none }
+            == true
     }
 
     private static func hasMembers(_ group: GroupOperations.Listed) -> Bool {

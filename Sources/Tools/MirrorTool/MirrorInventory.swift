@@ -47,6 +47,15 @@ struct MirrorInventory {
 
         var isMirror: Bool { targetConfigs[MirrorConfig.source] != nil }
 
+        /// The new value of `mirror.source`, if the copy is from the cluster that the source was restored from.
+        var restoredOrigin: String? {
+            guard let stored = targetConfigs[MirrorConfig.source].map({ MirrorOrigin($0.value) }),
+                hasSameSourceCluster,
+                stored.cluster != origin.cluster
+            else { return nil }
+            return "\(origin.cluster)/\(stored.topic)"
+        }
+
         var storedFaults: Set<MirrorFault> {
             Set(
                 ConfigDefinition.list(targetConfigs[MirrorConfig.faults]?.value ?? "").compactMap(
@@ -112,8 +121,6 @@ struct MirrorInventory {
     /// Sorted by name.
     private(set) var topics: [Topic]
     let sourceHasSchemas: Bool
-    /// The clusters that the topics were copied from, and that the source was restored from.
-    let formerSources: [String]
     /// The target has mirrors, and the source has none of their originals, as between its rebuilding and its restore.
     var isSourceEmpty: Bool { hasMirrors && !topics.contains(where: \.hasOriginal) }
     private let hasMirrors: Bool
@@ -159,10 +166,8 @@ struct MirrorInventory {
         // After a promotion in stages, these have not moved.
         for name in reversed { (sourceConfigs[name], targetConfigs[name]) = (nil, nil) }
         sourceHasSchemas = sourceView.topics[TopicName.schemas] != nil
-        let cluster = sourceView.clusterID ?? ""
         let origins: [ExactText: MirrorOrigin] = targetConfigs.compactMapValues(Self.origin)
         let clusters = Set(origins.filter { $1.isIn(sourceView, name: $0) }.values.map(\.cluster))
-        formerSources = clusters.subtracting([cluster]).sorted()
         hasMirrors = targetConfigs.values.contains { $0[MirrorConfig.source] != nil }
         topics = Set(sourceConfigs.keys).union(targetConfigs.keys).sorted().compactMap { name in
             let from = sourceConfigs[name] == nil ? nil : sourceView.topics[name]

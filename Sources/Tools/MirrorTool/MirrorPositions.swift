@@ -79,7 +79,9 @@ final class MirrorPositions {
             groups: try groups.copy(upTo: ends, released: released, isFinal: isFinal),
             queues: try queues.copy(upTo: ends, released: released)
         )
-        heldAt = (copied.groups.map(\.heldAt) + copied.queues.map(\.heldAt)).reduce(into: [:]) {
+        // A group without a coordinator is not listed, but still needs its input.
+        let kept = try !heldAt.isEmpty && MirrorGroups.lacksCoordinator(source) ? heldAt : [:]
+        heldAt = (copied.groups.map(\.heldAt) + copied.queues.map(\.heldAt)).reduce(into: kept) {
             $0.merge($1, uniquingKeysWith: min)
         }
         return copied

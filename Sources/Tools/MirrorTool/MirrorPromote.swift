@@ -172,7 +172,10 @@ struct MirrorPromote: ParsableCommand {
         try requireNoProblems(report)
         try SourceLossCheck(link, store: faults).review(&inventory)
         // With --force, another cleanup policy would delete records that the source keeps.
-        if !dryRun { try topics.updateConfigs(of: inventory.topics.filter(topics.hasOtherPolicy)) }
+        if !dryRun {
+            try topics.extendRetention(of: inventory.topics)
+            try topics.updateConfigs(of: inventory.topics.filter(topics.hasOtherPolicy))
+        }
         // Also where the source has lost its oldest records, so that the target ends up with both those and the newest.
         link.copy(inventory.mirrored)
         try link.catchUp(every: 5000) { report.progress(link.copier, groupCount: 0) }
@@ -214,7 +217,8 @@ struct MirrorPromote: ParsableCommand {
         _ report: MirrorReport
     ) throws -> MirrorComparison.Positions {
         if ends.isEmpty { return try comparison.positions(at: .source) }
-        let copier = groups.map { MirrorPositions(link, groups: $0) }
+        // After a dry run the topics remain a standby, whose positions must also wait for the other topics.
+        let copier = groups.map { MirrorPositions(link, groups: $0, waitingBeyond: dryRun ? filter : nil) }
         func copyPositions() throws -> (groups: [MirrorGroups.Group], queues: [MirrorQueues.Queue]) {
             guard let copier else { return ([], []) }
             try copier.hold(copier.read(isFinal: true), MirrorInventory(link, selecting: filter))
@@ -245,7 +249,9 @@ struct MirrorPromote: ParsableCommand {
         let starts = try [MirrorCopier.Side.source, .target].map {
             try MirrorCluster(link: link, side: $0).offsets(of: places, at: MirrorRequests.earliest)
         }
-        for place in places where starts[1][place]! > starts[0][place]! {
+        let short = try TargetStartCheck(link, store: faults).lackingRecords(
+            of: inventory.topics, source: starts[0], target: starts[1])
+        for place in places where short.contains(place) {
             report.problem(
                 "\(place): offsets \(starts[0][place]!) to \(starts[1][place]! - 1) were deleted only on the target; "
                     + "delete the topic there to copy it again, or pass --force")

@@ -38,7 +38,8 @@ final class MirrorSession {
     }
 
     /// Refuses to start, before anything is changed, if a selected topic cannot be created or holds other data.
-    func check() throws -> (inventory: MirrorInventory, missingACLs: Int) {
+    /// - Parameter acceptsRestored: the source may have another cluster id than the one that was copied.
+    func check(acceptsRestored: Bool) throws -> (inventory: MirrorInventory, missingACLs: Int) {
         try topics.requireMirrorSupport()
         var inventory = try MirrorInventory(link, selecting: filter)
         for pattern in filter.unmatched(by: inventory.topics.map(\.name)) {
@@ -50,9 +51,9 @@ final class MirrorSession {
                 "the source has no topic ids, so a topic that is re-created there is detected only by its records"
             )
         }
-        for cluster in inventory.formerSources {
-            report.warnOnce(
-                "the source was restored from cluster \(cluster), which the target's topics were copied from; the mirror continues them"
+        if !acceptsRestored, let topic = inventory.topics.first(where: { $0.restoredOrigin != nil }) {
+            throw MirrorError(
+                "the source was restored from the cluster that \(topic.name) was copied from. If it replaces that cluster, pass --restored-source; never do so for a drill"
             )
         }
         // A mirror whose source topic has changed is reported in each pass, and must not keep the others from resuming.
@@ -137,6 +138,7 @@ final class MirrorSession {
 
     private func copyTopics() throws -> MirrorInventory {
         var inventory = try MirrorInventory(link, selecting: filter)
+        try topics.adoptSource(of: inventory.topics)
         try reporting { try losses.review(&inventory) }
         // After the last promotion the target's ACLs are the operator's. A new topic must not precede its ACLs.
         if inventory.topics.isEmpty || inventory.topics.contains(where: { $0.state != .promoted }) {

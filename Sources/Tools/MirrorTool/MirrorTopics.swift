@@ -37,6 +37,7 @@ final class MirrorTopics {
         "message.timestamp.after.max.ms", "min.insync.replicas",
     ]
     private static let policy: String = TopicProperties.cleanupPolicy.name
+    private static let deletingConfigs: [String] = [policy, "retention.ms", "retention.bytes"]
     /// Under these, no cleanup policy deletes a record.
     private static let keepingConfigs: [(name: String, value: String)] = [
         ("max.compaction.lag.ms", "\(Int64.max)"), ("min.compaction.lag.ms", "\(Int64.max)"),
@@ -173,7 +174,32 @@ final class MirrorTopics {
         return (set.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }, delete.keys.sorted())
     }
 
+    /// For a topic whose other configs are not copied. Keeping more is always safe.
+    func extendRetention(of topics: [Topic]) throws {
+        func limit(_ value: String?) -> Int64 { value.flatMap { Int64($0) }.map { $0 < 0 ? .max : $0 } ?? 0 }
+        for topic in topics where topic.state == .mirroring {
+            let longer = try configChanges(of: topic).set.filter {
+                $0.name.hasPrefix("retention.")
+                    && limit($0.value) > limit(topic.targetConfigs[$0.name]?.value)
+            }
+            for reason in try alter(topic, set: longer, delete: []) {
+                report.problem("topic \(topic.name): cannot copy its retention: \(reason)")
+            }
+        }
+    }
+
+    /// Makes the copies name the cluster that their source was restored into.
+    func adoptSource(of topics: [Topic]) throws {
+        for topic in topics {
+            guard let origin = topic.restoredOrigin else { continue }
+            for reason in try alter(topic, set: [(MirrorConfig.source, origin)], delete: []) {
+                report.warnOnce("topic \(topic.name): cannot record its restored source: \(reason)")
+            }
+        }
+    }
+
     func updateConfigs(of topics: [Topic]) throws {
+        try extendRetention(of: topics.filter { $0.has(.lostStart) })
         for topic in topics where topic.state == .mirroring && !topic.has(.lostStart) {
             let (set, delete) = try configChanges(of: topic)
             var refusals: [String] = try alter(topic, set: set, delete: delete)
@@ -230,7 +256,12 @@ final class MirrorTopics {
         var wanted: [String: String] = [:]
         incomplete.remove(topic.name)
         for (name, config) in topic.sourceConfigs where isCopied(name) {
-            guard config.isOverride || Self.inheritedConfigs.contains(name) && config.value != defaults[name]
+            // The target's defaults can change at any time, also while no mirror runs.
+            let inherited: String? =
+                topic.targetConfigs[name].flatMap { $0.isOverride ? nil : $0.value } ?? defaults[name]
+            guard
+                config.isOverride || Self.deletingConfigs.contains(name)
+                    || Self.inheritedConfigs.contains(name) && config.value != inherited
             else { continue }
             // Kafka's default of 1 is no decision to weaken the target's.
             if !config.isOverride, name == "min.insync.replicas", config.value == "1" { continue }

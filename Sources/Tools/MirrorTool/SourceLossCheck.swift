@@ -13,12 +13,15 @@ import Vocabulary
 /// The target follows a log start only in the `LogGeneration` in which the logs were last compared. In a new one, any
 /// record that only the target has counts as lost, unless it is past its retention time. Kafka reports no generation,
 /// and has no operation that needs one.
-struct SourceLossCheck {
+final class SourceLossCheck {
     typealias Topic = MirrorInventory.Topic
 
     private let source: MirrorCluster
     private let target: MirrorCluster
     private let store: MirrorFaultStore
+    /// As of the last comparison, by target topic. When tiering ends, each replica keeps only its own local records, so
+    /// a later leader can lack more.
+    private var leaders: [TopicID: [BrokerID]] = [:]
 
     init(_ link: MirrorLink, store: MirrorFaultStore) {
         (source, target, self.store) = (
@@ -34,9 +37,13 @@ struct SourceLossCheck {
         for names in topics.map(\.name).chunks(of: MirrorCluster.itemsPerRequest) {
             current.merge(Self.generations(in: try source.call(Self.request(names), versions: 1...4))) { $1 }
         }
-        let changed = topics.filter { $0.has(.lostStart) || !isChecked(current[$0.name] ?? nil, of: $0) }
+        let ids: Set<TopicID> = Set(topics.compactMap(\.target?.id))
+        leaders = leaders.filter { ids.contains($0.key) }
+        let changed = topics.filter {
+            $0.has(.lostStart) || !isChecked(current[$0.name] ?? nil, of: $0, at: $0.source)
+        }
         if !changed.isEmpty { try compare(changed) }
-        try TargetStartCheck(source: source, target: target, store: store).run(on: topics)
+        try TargetStartCheck(source.link, store: store).run(on: topics)
     }
 
     /// The partitions whose log start offsets, as fetched before this call, result from deletions.
@@ -46,8 +53,11 @@ struct SourceLossCheck {
         if Canary.mirrorsLosses.isChosen { return Set(places) }
         let topics = Dictionary(uniqueKeysWithValues: inventory.topics.map { ($0.name, $0) })
         let generations = try generationsAtLeaders(of: places)
+        let view = try source.metadata()
         let confirmed = generations.filter { place, generation in
-            topics[place.topic].map { !$0.has(.lostStart) && isChecked(generation, of: $0) } ?? false
+            topics[place.topic].map {
+                !$0.has(.lostStart) && isChecked(generation, of: $0, at: view.topics[place.topic])
+            } ?? false
         }
         // Only its leader knows that a log has lost segment files.
         let doubted = Set(generations.keys.filter { confirmed[$0] == nil }.map(\.topic))
@@ -56,9 +66,15 @@ struct SourceLossCheck {
         return Set(confirmed.keys)
     }
 
-    private func isChecked(_ generation: LogGeneration?, of topic: Topic) -> Bool {
-        Canary.mirrorsLosses.isChosen
-            || generation.map { $0 == store.generation(of: topic.target!.id) } ?? true
+    private func isChecked(_ generation: LogGeneration?, of topic: Topic, at view: ClusterView.Topic?) -> Bool
+    {
+        guard !Canary.mirrorsLosses.isChosen, let generation, let id = topic.target?.id else { return true }
+        guard generation == store.generation(of: id) else { return false }
+        guard generation.hasLostRemoteRecords, topic.sourceConfigs["remote.storage.enable"]?.value != "true"
+        else { return true }
+        let current: [BrokerID] = view?.partitions.map(\.leader) ?? []
+        leaders[id] = leaders[id] ?? current
+        return leaders[id] == current
     }
 
     // MARK: - Comparing the logs
@@ -66,7 +82,7 @@ struct SourceLossCheck {
     private func compare(_ topics: [Topic]) throws {
         // The offsets are read after the generation, so they show whatever it has lost.
         let generations = try generationsAtLeaders(of: topics.flatMap { $0.places(in: $0.target) })
-        let targetView = try target.metadata()
+        let (sourceView, targetView) = try (source.metadata(), target.metadata())
         let available = generations.keys.filter { targetView[$0]?.leader ?? .none != .none }.sorted()
         let atTarget = try target.bounds(of: available)
         let atSource = try source.bounds(of: available)
@@ -91,6 +107,7 @@ struct SourceLossCheck {
                 places.allSatisfy({ generations[$0] == generation })
             else { continue }
             store.accept(generation, of: mirrored.targetID)
+            leaders[mirrored.targetID] = sourceView.topics[topic.name]?.partitions.map(\.leader)
         }
     }
 
@@ -111,7 +128,7 @@ struct SourceLossCheck {
     }
 
     /// Nil if the topic deletes nothing by time.
-    private static func retentionMs(_ configs: [String: MirrorCluster.Config]) -> Int64? {
+    static func retentionMs(_ configs: [String: MirrorCluster.Config]) -> Int64? {
         guard ConfigDefinition.list(configs["cleanup.policy"]?.value ?? "").contains("delete"),
             let time = configs["retention.ms"].flatMap({ Int64($0.value) }), time >= 0
         else { return nil }

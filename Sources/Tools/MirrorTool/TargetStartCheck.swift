@@ -1,26 +1,58 @@
+import Admin
 import Client
+import Messages
 import MirrorCopy
 import Vocabulary
 
 /// Finds the copies that start later than their source, as after a trim or a restore of the target. A copy only appends,
 /// so it cannot repair them.
 struct TargetStartCheck {
-    let source: MirrorCluster
-    let target: MirrorCluster
-    let store: MirrorFaultStore
+    private let source: MirrorCluster
+    private let target: MirrorCluster
+    private let store: MirrorFaultStore
+
+    init(_ link: MirrorLink, store: MirrorFaultStore) {
+        (source, target, self.store) = (
+            MirrorCluster(link: link, side: .source), MirrorCluster(link: link, side: .target), store
+        )
+    }
 
     func run(on topics: [MirrorInventory.Topic]) throws {
         if topics.isEmpty { return }
         // The target follows the source, so its offsets are read first.
         let atTarget = try starts(of: topics.flatMap { $0.places(in: $0.target) }, target)
         let atSource = try starts(of: atTarget.filter { $0.value > 0 }.keys.sorted(), source)
+        let lacking: Set<TopicPartition> = try lackingRecords(of: topics, source: atSource, target: atTarget)
         for topic in topics {
             let places: [TopicPartition] = topic.places(in: topic.target)
-            let short = places.filter { atTarget[$0] ?? 0 > atSource[$0] ?? .max }
+            let short = places.filter(lacking.contains)
             let isComplete: Bool = places.allSatisfy { atTarget[$0] == 0 || atSource[$0] != nil }
             guard isComplete || !short.isEmpty, let mirrored = topic.mirrored else { continue }
             store.set(.lacksStart, partitions: short.map(\.partition), of: mirrored)
         }
+    }
+
+    /// Expired records do not count, because each cluster deletes them at its own segment boundaries.
+    func lackingRecords(
+        of topics: [MirrorInventory.Topic], source atSource: [TopicPartition: Int64],
+        target atTarget: [TopicPartition: Int64]
+    ) throws -> Set<TopicPartition> {
+        var found: Set<TopicPartition> = []
+        for topic in topics {
+            var short = topic.places(in: topic.target).filter { atTarget[$0] ?? 0 > atSource[$0] ?? .max }
+            if !short.isEmpty, let retentionMs = SourceLossCheck.retentionMs(topic.sourceConfigs) {
+                let cutoff: Int64 = max(0, source.link.host.wallTime.milliseconds - retentionMs)
+                let unexpired = try source.retrying {
+                    _ = try source.metadata()
+                    return try OffsetOperations(source.connection).list(short, at: cutoff).mapValues {
+                        try $0.get().offset
+                    }
+                }
+                short = short.filter { (0..<atTarget[$0, default: 0]).contains(unexpired[$0] ?? 0) }
+            }
+            found.formUnion(short)
+        }
+        return found
     }
 
     /// Omits the partitions without a leader.

@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 import tarfile
+import time
 from pathlib import Path
 
 import pytest
@@ -72,15 +73,18 @@ def test_a_source_that_is_restored_under_a_new_cluster_id_is_followed_and_gets_i
     source = new_cluster(1, properties(f"file://{bucket}")).start()
     source.tool("cluster", "restore", "--from", f"file://{bucket}")
     source.write("tiered", {0: [b"after"]})
-    output = mirror(source, standby, "--once", code=1)
-    assert "the source was restored from cluster" in output and LOST_START in output
+    assert "pass --restored-source" in mirror(source, standby, "--once", code=1)
+    assert standby.values("tiered") == {0: numbered(30)}
+    assert LOST_START in mirror(source, standby, "--once", "--restored-source", code=1)
     assert standby.values("tiered") == {0: [*numbered(30), b"after"]}
 
     mirror(source, standby, "promote", "plain", "--force", *QUIET)
     mirror(standby, source, "demote", "plain", "--truncate", "--quiet-for", "100ms")
     source.tool("topic", "delete", "plain")
     copy_back(source, standby, "plain")
+    source.create("new")
     mirror(source, standby, "--once")
+    standby.tool("mirror", "promote", "--all", "--force", "--dry-run")
     mirror(source, standby, "promote", "--all", *QUIET)
     assert source.values("plain") == standby.values("plain") == {0: numbered(30)}
 
@@ -390,3 +394,81 @@ def test_a_demotion_that_truncates_needs_delete(new_cluster):
     cluster.tool(*grant, "delete")
     cluster.tool(*demote)
     eventually(lambda: offset(cluster, "t", LATEST) == 2, what="the truncation")
+
+
+HOUR_MS = 3_600_000
+SMALL_SEGMENTS = {"retention.ms": str(HOUR_MS), "segment.bytes": str(1 << 20)}
+
+
+@pytest.fixture
+def quick(new_cluster):
+    """Two clusters that apply retention at once."""
+    return [new_cluster(1, {"log.retention.check.interval.ms": 100}).start() for _ in range(2)]
+
+
+def write_aged(cluster, topic, ages_ms, size=450_000):
+    producer = Producer(cluster.client_config())
+    for age in ages_ms:
+        producer.produce(topic, b"." * size, key=b"key", timestamp=int(time.time() * 1000) - age)
+        assert producer.flush(30) == 0
+
+
+def test_a_standby_does_not_depend_on_its_own_default_retention(quick):
+    source, standby = quick
+    source.create("t")
+    write_aged(source, "t", [2 * HOUR_MS] * 3)
+    mirror(source, standby, "--once")
+    standby.tool("config", "set", "--cluster", f"log.retention.ms={HOUR_MS}", "log.cleanup.policy=compact")
+    described = standby.tool("topic", "describe", "t")
+    assert "retention.ms=604800000" in described and "cleanup.policy=delete" in described
+
+
+def test_a_longer_retention_reaches_a_topic_whose_copy_has_stopped(quick):
+    source, standby = quick
+    source.create("t", config=SMALL_SEGMENTS)
+    write_aged(source, "t", [0] * 6)
+    mirror(source, standby, "--once")
+    source.stop()
+    min(source.servers[0].partition_directory("t").glob("*.log")).unlink()
+    source.start().tool("topic", "alter", "t", "--config=retention.ms=-1")
+    assert LOST_START in mirror(source, standby, "--once", code=1)
+    assert "retention.ms=-1" in standby.tool("topic", "describe", "t")
+
+
+def test_retention_that_jumps_over_a_lost_segment_is_not_followed(quick):
+    source, standby = quick
+    source.create("t", config=SMALL_SEGMENTS | KEPT)
+    write_aged(source, "t", [2 * HOUR_MS] * 2 + [0] * 6)
+    mirror(source, standby, "--once")
+    source.stop()
+    sorted(source.servers[0].partition_directory("t").glob("*.log"))[1].unlink()
+    source.start().tool("topic", "alter", "t", f"--config=retention.ms={HOUR_MS}")
+    eventually(lambda: bounds(source, "t")[0] == 4, 30)
+    assert LOST_START in mirror(source, standby, "--once", code=1) and bounds(standby, "t") == (0, 8)
+
+
+def test_the_way_back_is_open_if_the_old_cluster_lacks_only_expired_records(quick):
+    old, new = quick
+    old.create("t", config=KEPT)
+    write_aged(old, "t", [2 * HOUR_MS] * 3, size=1)
+    mirror(old, new, "--once")
+    mirror(old, new, "promote", "t", *QUIET)
+    write_aged(new, "t", [0], size=1)
+    for cluster in quick:
+        cluster.tool("topic", "alter", "t", f"--config=retention.ms={HOUR_MS}")
+    eventually(lambda: bounds(old, "t") == (3, 3), 30)
+    mirror(new, old, "demote", "t", "--quiet-for", "100ms")
+    mirror(new, old, "--once")
+    assert bounds(new, "t") == (0, 4) and "promoted t" in mirror(new, old, "promote", "t", *QUIET)
+
+
+def test_a_dry_run_moves_no_position_ahead_of_its_results(quick):
+    source, standby = quick
+    for name in "in", "out":
+        source.create(name, config=KEPT)
+    source.write("in", {0: numbered(30)})
+    mirror(source, standby, "--once")
+    source.write("out", {0: numbered(20)})
+    source.commit("g", "in", 20)
+    assert "out-0 lacks records" in mirror(source, standby, "promote", "in", "--dry-run", *QUIET, code=1)
+    assert standby.committed("g", "in") <= 0

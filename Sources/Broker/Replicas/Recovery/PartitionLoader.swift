@@ -269,9 +269,8 @@ package final class PartitionLoader {
         switch outcome {
         case .log(let log, let report):
             if let report { summary.add(report, job.id) } else { summary.addMissing(job.id) }
-            let start: Offset = log.startOffset
             let partition = replica(job, log, highWatermark: job.highWatermark ?? 0, in: index)
-            if report?.hasLostStart == true { partition.noteLostSegments(before: start) }
+            if let start = report?.gapEnds.min() { partition.noteLostSegments(before: start) }
             return partition
         case .closed(let log):
             summary.addClosed()
