@@ -23,7 +23,7 @@ extension Controller {
         }
         if image.nodes.enrollment.wasRemoved(new.id) {
             throw MetadataError(
-                .invalidRegistration, "Node \(new.id) was removed from the cluster. Empty its directories, and join again.")
+                .invalidRegistration, "Node \(new.id) was removed from the cluster. To bring it back, run 'needletail cluster join --replace'.")
         }
         try checkDirectories(of: new)
         try checkFeatures(of: new)

@@ -21,21 +21,37 @@ struct EnrollmentController {
         }
         switch command {
         case .begin: return []
-        case .enroll(let node, let tokenID, let secretHash):
+        case .enroll(let node, let tokenID, let secretHash, let former):
             try enrollment.check(tokenID: tokenID, secretHash: secretHash, at: now)
-            let id: BrokerID = try image.enrollmentID(for: node)
+            let id: BrokerID = try image.enrollmentID(for: node, former: former)
             return enrollment.nodes[id] == node ? [] : [.node(id, node)]
         case .move(let node):
             guard let id = enrollment.id(ofSubject: node.subject), enrollment.nodes[id] != node else {
                 return []
             }
             if let other = enrollment.nodes.first(where: { $1.hasAddress(of: node) })?.key {
+                // A running node has left that address too, and corrects its own entry.
+                if image.node(other)?.isActive == true, let own = enrollment.nodes[id],
+                    let subject = enrollment.nodes[other]?.subject
+                {
+                    return [
+                        .node(other, EnrolledNode(subject: subject, host: own.host, port: own.port)),
+                        .node(id, node),
+                    ]
+                }
                 throw MetadataError(
                     .duplicateBrokerRegistration,
                     "Node \(other) is enrolled at that address. Remove it with 'needletail cluster unregister \(other)'."
                 )
             }
             return [.node(id, node)]
+        case .rekey(let id, let node):
+            guard let known = enrollment.nodes[id], enrollment.id(ofSubject: node.subject) ?? id == id else {
+                throw MetadataError(
+                    .duplicateBrokerRegistration, "Another node has a certificate with the same subject.")
+            }
+            let next = EnrolledNode(subject: node.subject, host: known.host, port: known.port)
+            return next == known ? [] : [.node(id, next)]
         case .setAuthority(let fingerprint):
             return enrollment.authority == fingerprint ? [] : [.authority(fingerprint)]
         case .createToken(let token): return try create(token)

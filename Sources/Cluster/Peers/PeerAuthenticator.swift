@@ -167,15 +167,15 @@ struct PeerAuthenticator {
         return nil
     }
 
-    /// Checks that the peer is enrolled under the id in its hello. A node that this one has dialed may be newer than
-    /// the image, which is how a stale node catches up.
+    /// Checks that the peer is enrolled under the id in its hello.
+    /// - Parameter mayBeNewer: than the image. Such a peer is how a stale node catches up.
     /// - Returns: the reason for a refusal, which is in the audit log.
     mutating func checkEnrollment(
-        of id: BrokerID, on connection: BrokerConnection, isDialed: Bool, image: ClusterImage
+        of id: BrokerID, on connection: BrokerConnection, mayBeNewer: Bool, image: ClusterImage
     ) -> String? {
         guard config.security[config.security.controllerListener].admitsOnlyNodes else { return nil }
         let enrolled: BrokerID? = NodeAdmission.node(on: connection, in: image)
-        if isDialed, enrolled == nil {
+        if mayBeNewer, enrolled == nil {
             return image.nodes.enrollment.wasRemoved(id) ? "node \(id) was removed from the cluster" : nil
         }
         guard let enrolled else { return fail(connection, NodeAdmission.refusal(of: connection)) }

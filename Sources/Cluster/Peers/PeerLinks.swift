@@ -155,20 +155,31 @@ package final class PeerLinks {
     }
 
     /// Whether the peer's hello may be looked at. If not, the connection is closed.
-    package func admit(_ link: PeerLink, as id: BrokerID, image: ClusterImage) -> Bool {
-        guard isEnrolled(link, as: id, image) else { return false }
+    package func admit(_ link: PeerLink, as id: BrokerID, leader: BrokerID?, image: ClusterImage) -> Bool {
+        guard isEnrolled(link, as: id, leader: leader, image) else { return false }
         guard let reason = authenticator.admit(&link.authentication, on: link.connection, image: image) else { return true }
         refuse(link, reason, isLogged: false)
         return false
     }
 
-    /// Closes the connections of the nodes whose enrollment has ended.
-    package func closeRemoved(in image: ClusterImage) {
-        for link in all where !link.connection.isClosing { if let id = link.key?.id { _ = isEnrolled(link, as: id, image) } }
+    /// For a peer that is not admitted: whether the cluster's CA vouches for it, and it has another branch of this node's log.
+    package func hasForked(from hello: PeerHello, on link: PeerLink, _ lineage: Lineage) -> Bool {
+        guard case .tls(.some) = link.connection.transport, flaw(of: hello, link) == nil, let details = hello.details,
+            details.storageEpochs[me.directory] != nil, details.history != nil
+        else { return false }
+        // Before its first start, the node had no history, so it has begun another.
+        return [.forked, .unrelated].contains(lineage.conflict(with: details))
     }
 
-    private func isEnrolled(_ link: PeerLink, as id: BrokerID, _ image: ClusterImage) -> Bool {
-        guard let reason = authenticator.checkEnrollment(of: id, on: link.connection, isDialed: link.dialed != nil, image: image) else { return true }
+    /// Closes the connections of the nodes whose enrollment has ended.
+    package func closeRemoved(in image: ClusterImage, leader: BrokerID?) {
+        for link in all where !link.connection.isClosing { if let id = link.key?.id { _ = isEnrolled(link, as: id, leader: leader, image) } }
+    }
+
+    /// An unknown node at a dialed address may also be a replaced one. So only a node without a leader listens to it.
+    private func isEnrolled(_ link: PeerLink, as id: BrokerID, leader: BrokerID?, _ image: ClusterImage) -> Bool {
+        let hasOtherLeader = leader.map { $0 == me.id || $0 != id && linksByNode[$0] != nil } ?? false
+        guard let reason = authenticator.checkEnrollment(of: id, on: link.connection, mayBeNewer: link.dialed != nil && !hasOtherLeader, image: image) else { return true }
         refuse(link, reason, isLogged: false)
         return false
     }

@@ -206,7 +206,13 @@ package final class QuorumMember {
         case .sasl(let message):
             let credentials = ImageCredentials(securityImage, config.security)
             links.authenticate(link, message, credentials: credentials, voters: replica.voters, lineage)
-        case .hello(let hello): if links.admit(link, as: hello.key.id, image: securityImage) { greeted(link, hello) }
+        case .hello(let hello):
+            if links.admit(link, as: hello.key.id, leader: replica.leader?.id, image: securityImage) { return greeted(link, hello) }
+            // A first node that was rolled back has forgotten the nodes that it would learn this from.
+            guard replica.voters.keys == [replica.me], securityImage.nodes.enrollment.isActive, !securityImage.nodes.enrollment.wasRemoved(hello.key.id),
+                links.hasForked(from: hello, on: link, lineage)
+            else { return }
+            stopIfOutvoted(.forked, by: hello)
         case .raft(let message, let payload):
             guard let key = link.key else { return }
             if let flaw = replica.received(message, payload, from: key) { links.refuse(link, flaw) }
@@ -320,6 +326,7 @@ package final class QuorumMember {
         questions.giveUpUnderWay()
         tell(.leader(replica.leader?.id ?? .none))
         links.aim(at: replica.voters, leader: replica.leader)
+        if state.metadata.image.nodes.enrollment.isActive { links.closeRemoved(in: securityImage, leader: replica.leader?.id) }
         leaderInReach()
     }
 
@@ -358,7 +365,7 @@ package final class QuorumMember {
         if !facts.isEmpty {
             state.metadata.committed(upTo: Offset(state.applied.value - 1))
             tell(.committed(state.metadata.committed, facts, state.applied))
-            if facts.contains(where: { if case .nodes(.enrollment(.node)) = $0 { true } else { false } }) { links.closeRemoved(in: securityImage) }
+            if facts.contains(where: { if case .nodes(.enrollment(.node)) = $0 { true } else { false } }) { links.closeRemoved(in: securityImage, leader: replica.leader?.id) }
         }
         if leadership.controller?.activateIfReady() == true { leaderInReach() }
         stateMoved()
@@ -387,7 +394,7 @@ package final class QuorumMember {
         // What its clients watched may have changed unseen: they come back and say what they saw last.
         forClients.append(.dropAll("this broker installed a snapshot from the leader"))
         tell(.replaced(state.metadata.committed))
-        links.closeRemoved(in: securityImage)
+        links.closeRemoved(in: securityImage, leader: replica.leader?.id)
         stateMoved()
     }
 

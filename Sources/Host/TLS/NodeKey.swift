@@ -26,7 +26,9 @@ package struct NodeKey: Sendable {
 
     /// Whether the certificate claims the subject of another key.
     static func isForged(_ certificate: OpaquePointer, subject: String) -> Bool {
-        subject.utf8.starts(with: subjectPrefix.utf8) && subject != Self.subject(ofKeyIn: certificate)
+        let hash: Substring = subject.dropFirst(subjectPrefix.count)
+        return subject.hasPrefix(subjectPrefix) && hash.count == 40 && hash.allSatisfy(\.isHexDigit)
+            && subject != Self.subject(ofKeyIn: certificate)
     }
 
     /// A common name holds 64 characters, so it has 160 bits of the SHA-256.

@@ -1,6 +1,7 @@
 import Authentication
 import ClientRuntime
 import Cryptography
+import Glibc
 import HTTPClients
 import JSONValues
 import Metadata
@@ -29,6 +30,7 @@ package struct FirstNode {
                     "\(files.layout.configFile) belongs to an existing cluster, and the data is missing. Mount its volume, or run 'needletail cluster join' with another node"
                 )
             }
+            if identity.isLost { throw SetupError(identity.lossAdvice) }
             var result: SetupResult = files.result(wasComplete: true)
             result.token = begun?["token"]?.string
             return result
@@ -40,6 +42,7 @@ package struct FirstNode {
             )
         }
         let authority: String? = try authorityFile.map { try TrustedCertificates(.file($0)).pem }
+        if begun == nil { try requireNoKeys(except: authority) }
         let pin: String? = try authority.map { try files.checkKeyStore(trusting: $0).anchor }
         try check(address: checksAddress)
         try files.layout.createDirectories(identity: identity.directory)
@@ -52,7 +55,7 @@ package struct FirstNode {
             throw SetupError("\(identity.path(.firstStart)) is corrupt; start over in an empty directory")
         }
         try files.assign(nodeID: 1, clusterID: clusterID, peers: [])
-        try files.layout.actingAsOwner { try createIdentity(clusterID: clusterID) }
+        try files.layout.actingAsOwner { try createIdentity(first, clusterID: clusterID) }
         let users = ScramMechanism.allCases.map {
             ScramArgument.credential(user: NodeTemplate.admin, mechanism: $0, password: password)
         }
@@ -87,28 +90,41 @@ package struct FirstNode {
     }
 
     private func generate(authority: String?, pin: String?) throws -> JSON {
-        var (generator, pin) = (SystemRandomNumberGenerator(), pin ?? "")
+        var generator = SystemRandomNumberGenerator()
         let clusterID: String = "\(UUID128(using: &generator))"
-        if let authority {
-            try identity.write(authority, to: .authority)
-        } else {
-            let ageDays = Int((SystemClock.timestamp().milliseconds - Self.authorityStartMs) / 86_400_000)
-            let created = try CertificateAuthority(
-                subject: "CN=Needletail CA \(clusterID)", days: ageDays + Self.authorityDays,
-                notBeforeMs: Self.authorityStartMs)
-            try identity.write(created.keyPEM, to: .authorityKey)
-            try identity.write(created.certificatePEM, to: .authority)
-            pin = created.info.fingerprint
-        }
+        let created: CertificateAuthority? =
+            authority == nil ? try Self.makeAuthority(clusterID: clusterID) : nil
         let first: JSON = [
             "clusterId": .string(clusterID), "password": .string(Text.hex(Entropy.system.bytes(20))),
-            "token": .string(JoinSecret(pin: pin).text),
+            "token": .string(JoinSecret(pin: created?.info.fingerprint ?? pin ?? "").text),
+            "authority": .of(created?.certificatePEM ?? authority), "authorityKey": .of(created?.keyPEM),
         ]
         try identity.write("\(first)\n", to: .firstStart)
         return first
     }
 
-    private func createIdentity(clusterID: String) throws {
+    static func makeAuthority(clusterID: String) throws -> CertificateAuthority {
+        let ageDays = Int((SystemClock.timestamp().milliseconds - authorityStartMs) / 86_400_000)
+        return try CertificateAuthority(
+            subject: "CN=Needletail CA \(clusterID)", days: ageDays + authorityDays,
+            notBeforeMs: authorityStartMs)
+    }
+
+    /// - Parameter authority: the operator's, which may already be in its place.
+    private func requireNoKeys(except authority: String?) throws {
+        let isInPlace: Bool = authority != nil && (try? identity.trusted().pem) == authority
+        let paths: [String] =
+            [files.layout.tokenFile] + (isInPlace ? [] : [identity.path(.authority)])
+            + (authority == nil ? [identity.path(.authorityKey), identity.path(.keyStore)] : [])
+        guard let path = paths.first(where: { access($0, F_OK) == 0 }) else { return }
+        throw SetupError(
+            "\(path) exists, and was left as it is. Move it away; to use your own CA, pass --ca and --keystore"
+        )
+    }
+
+    private func createIdentity(_ first: JSON, clusterID: String) throws {
+        try identity.write(first["authority"]?.string ?? "", to: .authority)
+        if let key = first["authorityKey"]?.string { try identity.write(key, to: .authorityKey) }
         if identity.issuesCertificates { try identity.issue(to: NodeKey(), extraHosts: files.template.hosts) }
         let subject: String = try identity.certificates().own.subject
         try identity.write(

@@ -37,7 +37,9 @@ package struct IdentityKeeper {
     /// The first node enrolls itself at its first start, and should not be called ready before that.
     package static func awaitEnrollment(of node: Node) {
         let deadline: Instant = SystemClock.instant().adding(milliseconds: certificateCheckMaxMs)
-        while !node.broker.topology.current().image.nodes.enrollment.isActive, SystemClock.instant() < deadline {
+        while !node.broker.topology.current().image.nodes.enrollment.isActive,
+            SystemClock.instant() < deadline
+        {
             usleep(intervalMicroseconds / 10)
         }
     }
@@ -92,14 +94,17 @@ package struct IdentityKeeper {
         unlink(identity.path(.firstStart))
         let others = enrollment.nodes.filter { $0.key != id }.sorted { $0.key < $1.key }.prefix(Self.peersMax)
         let peers: String = others.map { hostAndPort($1.host, $1.port) + "\n" }.joined()
-        if try identity.read(.peers) ?? "" != peers { try identity.write(peers, to: .peers) }
+        // A log that was rolled back knows no peers, which the node then needs to return.
+        if !peers.isEmpty, try identity.read(.peers) != peers { try identity.write(peers, to: .peers) }
         let (own, anchor) = try identity.certificates()
         if let known = enrollment.nodes[id], known != enrolled(as: own) {
-            guard known.subject == own.subject else {
+            guard known.subject == own.subject || isController else {
                 throw SetupError(
                     "its certificate has a new subject; stop it, and run 'needletail cluster join' again")
             }
-            try node.broker.submit(.move(enrolled(as: own)), via: node.post)
+            try node.broker.submit(
+                known.subject == own.subject ? .move(enrolled(as: own)) : .rekey(id, enrolled(as: own)),
+                via: node.post)
         }
         // Only one node decides, because they differ while the CA is replaced.
         if isController, let anchor, anchor.fingerprint != enrollment.authority {

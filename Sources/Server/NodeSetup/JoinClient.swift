@@ -87,7 +87,9 @@ struct JoinClient {
                 let receivedMs: Int64 = SystemClock.timestamp().milliseconds
                 return (response, serverMs < sentMs ? sentMs - serverMs : min(0, receivedMs - serverMs))
             case .success(let result) where result.status != 503 || elapsedMs > busyRetryMs:
-                let reason: String? = JSON(parsing: result.body)?["error"]?["message"]?.string
+                let reason: String? = JSON(parsing: result.body)?["error"]?["message"]?.string.map {
+                    String($0.unicodeScalars.prefix(500))
+                }
                 throw Refusal(
                     status: result.status,
                     description: "\(server.address): "

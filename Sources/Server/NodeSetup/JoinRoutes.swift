@@ -128,18 +128,31 @@ package final class JoinRoutes: Sendable {
         guard let subject = body["subject"]?.string, (1...Self.subjectBytesMax).contains(subject.utf8.count),
             let address = Listener("CONTROLLER://\(body["controller"]?.string ?? "")"),
             (1...253).contains(address.host.utf8.count), address.port > 0
-        else { throw MetadataError(.invalidRequest, "The request needs a subject and a controller address.") }
+        else {
+            let reason: String = "The request needs a subject and a controller address."
+            host.audit.log(
+                .denial, "Refused to enroll a node.", nil, request,
+                [("token.id", Self.token(in: body).id), ("reason", reason)])
+            throw MetadataError(.invalidRequest, reason)
+        }
         let (node, token) = (
             EnrolledNode(subject: subject, host: address.host, port: address.port), Self.token(in: body)
         )
         let fields = [("token.id", token.id), ("address", address.address), ("subject", subject)]
         do {
-            var id: BrokerID = try image.enrollmentID(for: node)
+            let former: BrokerID? = body["formerId"]?.integer.flatMap(Int32.init(exactly:)).map {
+                BrokerID($0)
+            }
+            var id: BrokerID = try image.enrollmentID(for: node, former: former)
             let key: String? = try body["needsAuthorityKey"]?.isTrue == true ? authorityKey() : nil
-            if isCheck { return try describe(id, node) }
+            if isCheck {
+                host.audit.log(.change, "Accepted a join token for a check.", nil, request, fields)
+                return try describe(id, node)
+            }
             try probe(body)
             try host.broker.submit(
-                .enroll(node, tokenID: token.id, secretHash: token.hash), via: host.reactor.post)
+                .enroll(node, tokenID: token.id, secretHash: token.hash, former: former),
+                via: host.reactor.post)
             id = try awaitID(of: node)
             host.audit.log(
                 .change, "Enrolled a node.", nil, request, fields + [("node.id", "\(id)")], isLimited: false)
@@ -198,7 +211,11 @@ package final class JoinRoutes: Sendable {
                 "replication": .of(replication.map { hostAndPort($0.host, $0.port) }),
             ]
         }
+        let offlineCount: Int = image.topicsByName.reduce(0) { sum, topic in
+            sum + image.partitions(of: topic).count { $0.leader == .none && $0.replicas.contains(id) }
+        }
         return [
+            "offlinePartitions": .of(offlineCount), "rack": .of(image.node(id)?.rack),
             "clusterId": .string(host.broker.clusterID), "nodeId": .of(id.value), "peers": .array(peers),
             "isEnrolled": .bool(image.nodes.enrollment.nodes[id]?.subject == node.subject),
             "isRegistered": .bool(image.node(id) != nil), "certificates": .string(try identity.trusted().pem),

@@ -13,11 +13,16 @@ package struct JoiningNode {
     private var files: NodeFiles
     private let server: Listener
     private let token: JoinSecret
+    private let replaces: Bool
+    /// Off where a firewall keeps the nodes from these ports.
+    package var checksClientPorts: Bool = true
     private var identity: NodeIdentity { files.identity }
 
     /// - Parameter server: the HTTP listener of a running node.
-    package init(_ template: NodeTemplate, through server: Listener, token: JoinSecret) throws {
-        (files, self.server, self.token) = (try NodeFiles(template), server, token)
+    /// - Parameter replaces: the operator accepts that a stopped node at this address loses its place.
+    package init(_ template: NodeTemplate, through server: Listener, token: JoinSecret, replaces: Bool) throws
+    {
+        (files, self.server, self.token, self.replaces) = (try NodeFiles(template), server, token, replaces)
     }
 
     static func record(clusterID: String, nodeID: Int32, subject: String) -> JSON {
@@ -35,13 +40,21 @@ package struct JoiningNode {
                 ? nil : identity.has(.keyStore) ? NodeKey(.file(identity.path(.keyStore))) : NodeKey()
         }
         let subject: String = try key?.subject ?? files.checkKeyStore(trusting: nil).subject
+        let http: Listener? = files.settings.httpListener.flatMap {
+            ["", "0.0.0.0", "::", identity.controller.host].contains($0.host)
+                ? Listener(name: "", host: identity.controller.host, port: $0.port) : nil
+        }
+        let others: [Listener?] =
+            [files.advertised(forBrokers: true)]
+            + (checksClientPorts ? [files.advertised(forBrokers: false), http] : [])
         let request: JSON = [
             "subject": .string(subject), "controller": .string(identity.controller.address),
-            "others": .strings(files.advertised(forBrokers: true).map { [$0.address] } ?? []),
+            "others": .strings(others.compactMap { $0?.address }),
             "needsAuthorityKey": .bool(key != nil),
+            "formerId": .of(replaces && files.isConfigured ? files.settings.nodeID : nil),
         ]
         var (record, isReplacement) = (stored ?? .null, false)
-        if stored?["subject"]?.string == subject {
+        if stored?["subject"]?.string == subject, !replaces || isEnrolled(request) {
             try requireStillEnrolled(request)
             if files.isConfigured, try files.isFormatted() { return files.result(wasComplete: true) }
         } else {
@@ -64,8 +77,18 @@ package struct JoiningNode {
         if identity.has(.firstStart) {
             throw SetupError("'cluster init' has begun another cluster here. \(startOver)")
         }
-        guard let stored = try identity.readJSON(.enrollment) else { return nil }
-        if let trusted = try? identity.trusted(), trusted.pem(withFingerprint: token.pin) == nil {
+        let stored: JSON? = try identity.readJSON(.enrollment)
+        let isPinned: Bool = (try? identity.trusted())?.pem(withFingerprint: token.pin) != nil
+        guard let stored else {
+            guard !isPinned,
+                let file = [NodeIdentity.File.authority, .authorityKey].first(where: identity.has)
+            else { return nil }
+            throw SetupError("\(identity.path(file)) is of another CA, and was left as it is. Move it away")
+        }
+        // A token from before a change of the CA fits no cluster, and must not keep its node from starting.
+        if !isPinned, !files.isConfigured || (try? JoinClient(to: server, token: token, waits: false)) != nil,
+            identity.has(.authority)
+        {
             throw SetupError(
                 "this node belongs to cluster \(stored["clusterId"]?.string ?? ""), and the token to another. \(startOver)"
             )
@@ -73,19 +96,33 @@ package struct JoiningNode {
         return stored
     }
 
+    private func isEnrolled(_ request: JSON) -> Bool {
+        (try? JoinClient(to: server, token: token, waits: true).post("check", request))?["isEnrolled"]?.isTrue
+            == true
+    }
+
     /// The command also starts the node, so it must work with an expired token, and while the cluster is down.
     private func requireStillEnrolled(_ request: JSON) throws {
         do {
-            if try JoinClient(to: server, token: token, waits: false).post("check", request)["isEnrolled"]?
-                .isTrue == true
-            {
-                return
-            }
+            let response: JSON = try JoinClient(to: server, token: token, waits: false).post("check", request)
+            if response["isEnrolled"]?.isTrue == true { return try addPeers(of: response) }
         } catch {
             guard let refusal = error as? JoinClient.Refusal, refusal.status == 409 else { return }
             throw refusal
         }
-        throw SetupError("this node was removed from the cluster, or replaced. \(startOver)")
+        throw SetupError(
+            "this node was removed from the cluster, or replaced. To return with its id and its data, pass --replace. \(startOver)"
+        )
+    }
+
+    /// A node that was rolled back may know no other.
+    private func addPeers(of response: JSON) throws {
+        try files.layout.actingAsOwner {
+            let known: [String] = try (identity.read(.peers) ?? "").split(separator: "\n").map(String.init)
+            let new: [String] = (response["peers"]?.items ?? []).compactMap { $0["controller"]?.string }
+                .filter { !known.contains($0) }
+            if !new.isEmpty { try identity.write((known + new).map { $0 + "\n" }.joined(), to: .peers) }
+        }
     }
 
     private func enroll(_ request: JSON, stored: JSON?) throws -> JSON {
@@ -93,6 +130,18 @@ package struct JoiningNode {
         let client = try JoinClient(to: server, token: token, waits: true)
         let plan: JSON = try client.post("check", request)
         try requireSameNode(as: plan, stored: stored)
+        if let count = plan["offlinePartitions"]?.integer, count > 0, !replaces,
+            try !files.isConfigured || !files.isFormatted()
+        {
+            throw SetupError(
+                "this machine would replace node \(plan["nodeId"] ?? .null), which may have the only current copy of \(count) partitions. Start that node, or if its disk is lost, pass --replace"
+            )
+        }
+        if let rack = plan["rack"]?.string, files.template.rack == nil, !files.isConfigured {
+            throw SetupError(
+                "this machine would replace node \(plan["nodeId"] ?? .null) of rack \(rack). Pass its rack with --rack"
+            )
+        }
         if !identity.issuesCertificates {
             _ = try files.checkKeyStore(trusting: plan["certificates"]?.string ?? "")
         }
@@ -123,7 +172,7 @@ package struct JoiningNode {
             : stored
         guard let own, ["clusterId", "nodeId"].contains(where: { own[$0] != response[$0] }) else { return }
         throw SetupError(
-            "this machine was node \(own["nodeId"] ?? .null) of cluster \(own["clusterId"]?.string ?? ""), which that cluster does not have at this address. \(startOver)"
+            "this machine was node \(own["nodeId"] ?? .null) of cluster \(own["clusterId"]?.string ?? ""), which that cluster does not have at this address. To return with its id and its data, pass --replace. \(startOver)"
         )
     }
 

@@ -17,6 +17,7 @@ package struct SetupResult {
     /// As advertised.
     package let httpAddress: String?
     package let authorityFile: String
+    package let warnings: [String]
     /// It takes the id and the replicas of a stopped node.
     package var isReplacement: Bool = false
     /// Of a cluster that has not started yet.
@@ -32,6 +33,7 @@ struct NodeFiles {
     private(set) var settings: BrokerSettings
     let identity: NodeIdentity
     private var text: String
+    private let ignoredProperties: [String]
 
     var layout: NodeLayout { template.layout }
 
@@ -47,6 +49,9 @@ struct NodeFiles {
                 "\(file) has another broker's configuration, and was left as it is. Move it away, or choose another --directory"
             )
         }
+        let wanted = (template.rack.map { [(name: "broker.rack", value: $0)] } ?? []) + template.overrides
+        ignoredProperties =
+            existing == nil ? [] : wanted.filter { properties[$0.name] != $0.value }.map(\.name)
         settings = try BrokerSettings(properties)
         guard let identity = NodeIdentity(settings) else {
             throw SetupError("the node needs node.identity.dir and a controller listener")
@@ -82,7 +87,10 @@ struct NodeFiles {
         throw SetupError("\(layout.adminFile) is from another cluster, and was left as it is. Move it away")
     }
 
-    func requireWritable() throws { try layout.requireWritable([identity.directory] + settings.logDirs) }
+    func requireWritable() throws {
+        try layout.requireVisibleToService(template.keyStore)
+        try layout.requireWritable([identity.directory] + settings.logDirs)
+    }
 
     /// Checks the operator's certificate as the node's peers will.
     /// - Returns: its subject, and the fingerprint of its CA.
@@ -120,6 +128,7 @@ struct NodeFiles {
     }
 
     func format(as voters: StorageFormat.Voters, users: [ScramUserCredential] = []) throws {
+        try layout.giveToService(settings.logDirs)
         try layout.actingAsOwner {
             if try isFormatted() { return }
             var (format, settings, generator) = (StorageFormat(), settings, SystemRandomNumberGenerator())
@@ -147,6 +156,23 @@ struct NodeFiles {
         settings.advertised.first { ($0.name == settings.interBrokerListener) == forBrokers }
     }
 
+    private var warnings: [String] {
+        let paths: [String] = layout.readOnlyForService(settings.logDirs)
+        let own: CertificateInfo? = try? layout.actingAsOwner { try identity.certificates().own }
+        let missing: [String] = template.hosts.filter { own?.covers($0) == false }
+        return missing.map {
+            "the node's certificate lacks \($0); add that name to advertised.listeners in \(layout.configFile)"
+        }
+            + ignoredProperties.map {
+                "\($0) was not changed, because \(layout.configFile) exists; edit that file"
+            }
+            + (paths.isEmpty
+                ? []
+                : [
+                    "before the start, run 'systemctl edit needletail', and add ReadWritePaths=\(paths.joined(separator: " ")) under [Service]"
+                ])
+    }
+
     func result(wasComplete: Bool) -> SetupResult {
         let own: Listener = settings.controllerListeners[0]
         return SetupResult(
@@ -157,6 +183,6 @@ struct NodeFiles {
             httpAddress: settings.httpListener.map {
                 Listener(name: "", host: identity.controller.host, port: $0.port).address
             },
-            authorityFile: identity.path(.authority))
+            authorityFile: identity.path(.authority), warnings: warnings)
     }
 }

@@ -68,6 +68,7 @@ package struct NodeIdentity: Sendable {
             throw problem(
                 "the log directories are empty. Mount their volume, or run 'needletail cluster join' again")
         }
+        if identity.isLost { throw problem(identity.lossAdvice) }
         identity.addPeers(to: &settings)
         identity.renewIfDue(logger)
         return identity
@@ -115,6 +116,13 @@ package struct NodeIdentity: Sendable {
 
     /// If not, the operator supplies them.
     var issuesCertificates: Bool { tls.keyStore == .file(path(.keyStore)) }
+
+    /// As after the restore of a backup, which should not have the keys.
+    var isLost: Bool { issuesCertificates && !has(.keyStore) && errno == ENOENT }
+
+    var lossAdvice: String {
+        "\(path(.keyStore)) is missing. If the cluster still runs, run 'needletail cluster join' with a new token. If no node has its keys, run 'needletail cluster recover' on one"
+    }
 
     /// The node's certificate, and the trusted one that has signed it.
     func certificates() throws -> (own: CertificateInfo, anchor: CertificateInfo?) {

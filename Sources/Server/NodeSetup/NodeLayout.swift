@@ -66,13 +66,32 @@ package struct NodeLayout {
             let name: String = existing.isEmpty ? "/" : String(existing)
             guard faccessat(AT_FDCWD, name + "/.", W_OK | X_OK, AT_EACCESS) != 0 else { return }
             throw SetupError(
-                "cannot write to \(name): \(describe(errno)). Change its owner, or choose another --directory"
+                "cannot write to \(name): \(describe(errno)). \(isService && geteuid() != 0 ? "Let the user needletail write to \(path)" : "Choose another --directory")"
             )
         }
         try [configDirectory, stateDirectory].forEach(check)
         let exists: Bool = access(stateDirectory, F_OK) == 0
-        try actingAsOwner {
-            try paths.filter { exists || !$0.hasPrefix(stateDirectory + "/") }.forEach(check)
+        let kept: [String] = paths.filter {
+            !isUnclaimed($0) && (exists || !$0.hasPrefix(stateDirectory + "/"))
+        }
+        try actingAsOwner { try kept.forEach(check) }
+    }
+
+    /// A new volume, or a missing directory that only root can create.
+    private func isUnclaimed(_ path: String) -> Bool {
+        var status = stat()
+        guard isService, geteuid() == 0 else { return false }
+        guard lstat(path, &status) == 0 else { return !path.hasPrefix(stateDirectory + "/") }
+        return status.st_mode & S_IFMT == S_IFDIR && status.st_uid == 0
+            && listDirectory(path)?.allSatisfy { $0 == "lost+found" } == true
+    }
+
+    func giveToService(_ paths: [String]) throws {
+        guard let service else { return }
+        for path in paths.filter(isUnclaimed) {
+            try OutputFile.makeDirectories(path)
+            guard lchown(path, service.user, service.group) != 0 else { continue }
+            throw SetupError("cannot give \(path) to the user needletail: \(describe(errno))")
         }
     }
 
@@ -84,18 +103,37 @@ package struct NodeLayout {
         {
             throw SetupError("cannot give \(stateDirectory) to the service: \(describe(errno))")
         }
-        try actingAsOwner {
-            let mask: mode_t = umask(0o077)
-            defer { umask(mask) }
-            try OutputFile.makeDirectories(identity)
-        }
+        if isNew { chmod(stateDirectory, 0o750) }
+        try actingAsOwner { try Self.createPrivateDirectory(identity) }
+    }
+
+    static func createPrivateDirectory(_ path: String) throws {
+        let mask: mode_t = umask(0o077)
+        defer { umask(mask) }
+        try OutputFile.makeDirectories(path)
+    }
+
+    /// Those of the paths that the systemd unit does not let the broker write to.
+    func readOnlyForService(_ paths: [String]) -> [String] {
+        isService ? paths.filter { !$0.hasPrefix(stateDirectory + "/") } : []
+    }
+
+    func requireVisibleToService(_ path: String?) throws {
+        guard isService, let path,
+            ["/home/", "/root/", "/run/user/", "/tmp/"].contains(where: path.hasPrefix)
+        else { return }
+        throw SetupError("the systemd unit hides \(path) from the broker. Move it to \(configDirectory)")
     }
 
     /// Root must neither own the service's files, nor follow the links that the service could place among them.
     func actingAsOwner<Value>(_ body: () throws -> Value) throws -> Value {
         guard let service, geteuid() == 0 else { return try body() }
         let group: gid_t = getegid()
-        defer { _ = (seteuid(0), setegid(group)) }
+        var groups: [gid_t] = Array(repeating: 0, count: Int(max(0, getgroups(0, nil))))
+        _ = getgroups(Int32(groups.count), &groups)
+        defer { _ = (seteuid(0), setegid(group), setgroups(groups.count, groups)) }
+        // A user namespace may forbid it.
+        _ = initgroups("needletail", service.group)
         guard setegid(service.group) == 0, seteuid(service.user) == 0 else {
             throw SetupError("cannot act as the user needletail: \(describe(errno))")
         }

@@ -109,7 +109,7 @@ struct TLSMaterial: Sendable {
         if let problem = Self.validityProblem(contexts) { throw TLSError("\(problem); supply a valid one") }
         if new.subject != old.subject, !source.allowsSubjectChange {
             throw TLSError(
-                "the subject changes from '\(old.subject)' to '\(new.subject)'; restart the broker, or run it with "
+                "the subject changes from '\(old.subject)' to '\(new.subject)'; restart the broker (with 'cluster join', one node at a time, if it has node.identity.dir), or run it with "
                     + "ssl.allow.dn.changes=true")
         }
         let missing = old.hosts.filter { host in !new.hosts.contains { $0.lowercased() == host.lowercased() }

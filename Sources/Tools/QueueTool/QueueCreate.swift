@@ -76,6 +76,8 @@ struct QueueCreate: ParsableCommand {
             throw Failure.failed("group \(group): \(problem)")
         }
         let isNew = try createTopic(queues.session)
+        // Only --max-age can shorten the retention of existing records.
+        if isNew || maxAge == nil { try connection.target().allowAdditions() }
         if let problem = try letters.create(for: topic, queues) { throw Failure.failed(problem) }
         if let problem = try queues.set(letters.groupSettings + settings(current), for: group) {
             throw Failure.failed("group \(group): \(problem)")

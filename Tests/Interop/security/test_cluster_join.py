@@ -14,9 +14,10 @@ import urllib.request
 from base64 import b64encode
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import TopicPartition
 
 from Support.broker import binary, eventually
+from Support.clients.librdkafka import Consumer, Producer
 from Support.faults import netns
 from Support.servers.joined_nodes import Machine
 
@@ -59,9 +60,27 @@ def files(machine):
 
 def application(admin, name="shop"):
     path = admin.directory / f"{name}.properties"
-    admin.tool("user", "setup", name, "--produce", "orders", "--consume", "orders", "--group", name,
-               "--format", "librdkafka", "--output", path)
+    admin.tool(
+        "user",
+        "setup",
+        name,
+        "--produce",
+        "orders",
+        "--consume",
+        "orders",
+        "--group",
+        name,
+        "--format",
+        "librdkafka",
+        "--output",
+        path,
+    )
     return dict(line.split("=", 1) for line in path.read_text().splitlines())
+
+
+def application_file(admin, name):
+    admin.tool("user", "setup", name, "--consume", "nothing", "-o", f"{name}.properties")
+    return admin.directory / f"{name}.properties"
 
 
 def write(config, values):
@@ -74,7 +93,10 @@ def write(config, values):
 def read(config, count):
     consumer, values = Consumer(config | {"group.id": config["sasl.username"]}), []
     consumer.assign([TopicPartition("orders", 0, 0)])
-    eventually(lambda: values.extend(m.value() for m in consumer.consume(100, 0.5) if not m.error()) or len(values) >= count, 90)
+    eventually(
+        lambda: values.extend(m.value() for m in consumer.consume(100, 0.5) if not m.error()) or len(values) >= count,
+        90,
+    )
     consumer.close()
     return values
 
@@ -83,7 +105,9 @@ def is_admitted(node, key_store):
     """Whether the inter-broker listener responds to ApiVersions."""
     context = ssl.create_default_context(cafile=node.identity("ca.pem"))
     context.load_cert_chain(key_store)
-    with context.wrap_socket(socket.create_connection((node.host, node.port + 2), 10), server_hostname=node.host) as peer:
+    with context.wrap_socket(
+        socket.create_connection((node.host, node.port + 2), 10), server_hostname=node.host
+    ) as peer:
         return responds(peer)
 
 
@@ -112,14 +136,21 @@ def test_three_commands_make_a_protected_cluster_and_one_more_an_application(fir
     write(config, [b"first"])
     assert read(config, 1) == [b"first"]
     assert len(json.loads(first.tool("topic", "describe", "orders", "--json"))["partitions"][0]["replicas"]) == 3
-    first.tool("user", "setup", "reader", "--consume", "orders", "--group", "r", "--format", "needletail", "-o", "r.properties")
+    first.tool(
+        "user", "setup", "reader", "--consume", "orders", "--group", "r", "--format", "needletail", "-o", "r.properties"
+    )
     assert first.tool("consume", "orders", "--command-config", "r.properties", "--count", 1) == "first\n"
     assert "AUTHORIZATION" in first.tool("produce", "orders", "--command-config", "r.properties", stdin="x\n", code=1)
+    assert "AUTHORIZATION" in first.tool(
+        "cluster", "token", "list", "--command-config", application_file(first, "broker"), code=1
+    )
     assert "already exists" in first.tool("user", "setup", "reader", "--consume", "orders", "-o", "again", code=1)
 
     password = re.search(r'password="(\w+)"', (first.node / "admin.properties").read_text())[1]
-    login = urllib.request.Request(f"https://{second.server}/api/v1/topics",
-                                   headers={"authorization": "Basic " + b64encode(f"admin:{password}".encode()).decode()})
+    login = urllib.request.Request(
+        f"https://{second.server}/api/v1/topics",
+        headers={"authorization": "Basic " + b64encode(f"admin:{password}".encode()).decode()},
+    )
     trust = ssl.create_default_context(cafile=first.identity("ca.pem"))
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust))
     assert b"orders" in opener.open(login, timeout=30).read()
@@ -128,27 +159,29 @@ def test_three_commands_make_a_protected_cluster_and_one_more_an_application(fir
 
 
 def test_a_cluster_grows_loses_its_first_node_and_outlives_its_certificates(hosts, machine):
-    nodes = [machine(address, prefix) for address, prefix in zip(hosts.addresses, hosts.prefixes)]
+    nodes = [machine(address, prefix) for address, prefix in zip(hosts.addresses, hosts.prefixes, strict=False)]
     for node in nodes:
         node.properties |= {"node.certificate.lifetime.ms": 15_000}
     one, two, three, four, five, spare = nodes
     began = time.monotonic()
     one.run(*one.init_command("--rack", "a"))
-    for node, rack in zip(nodes[1:3], "ab"):
+    for node, rack in zip(nodes[1:3], "ab", strict=True):
         join(node, one, None, "--rack", rack)
     eventually(lambda: one.voters() == [1, 2, 3], 60)
     config = application(two)
     one.tool("topic", "create", "orders", "-p", 1)
     write(config, [b"three"])
-    for node, rack in zip(nodes[3:5], "cb"):
+    for node, rack in zip(nodes[3:5], "cb", strict=True):
         join(node, three, one.token, "--rack", rack)
     eventually(lambda: (voters := three.voters()) in ([1, 3, 4], [2, 3, 4]) and voters, 90, what="a voter in each rack")
 
-    old_key = shutil.copy(one.identity("node.pem"), two.directory)
+    old_key = one.identity("node.pem").read_text()
     one.destroy()
     write(config, [b"four"])
     token = two.directory / "token"
-    token.write_text(eventually(lambda: re.match(r"ntjoin1\S+", two.tool("cluster", "token", "create", code=None)), 60)[0])
+    token.write_text(
+        eventually(lambda: re.match(r"ntjoin1\S+", two.tool("cluster", "token", "create", code=None)), 60)[0]
+    )
     eventually(lambda: "is fenced" in json.dumps(two.status()), 60)
     assert "replaces node 1" in join(one, five, token, "--rack", "a").log()
     assert "is node 6" in join(spare, one, token, "--rack", "c").log()
@@ -158,16 +191,19 @@ def test_a_cluster_grows_loses_its_first_node_and_outlives_its_certificates(host
     time.sleep(max(16, began + 20 - time.monotonic()))
     three.start()
     assert all("Renewed the node's certificate" in node.log() for node in (two, three, four, five))
-    assert open(old_key).read().partition("-----END")[0] not in one.identity("node.pem").read_text()
+    assert old_key.partition("-----END")[0] not in one.identity("node.pem").read_text()
     write(config, [b"six"])
     assert read(config, 3) == [b"three", b"four", b"six"]
     eventually(lambda: len(spare.voters()) == 3 and spare.status().get("problems") == [], 120, what="a healthy cluster")
 
 
 def test_a_closed_port_is_reported_before_anything_changes(hosts, machine):
-    one, two = (machine(address, prefix) for address, prefix in zip(hosts.addresses[:2], hosts.prefixes))
+    one, two = (machine(address, prefix) for address, prefix in zip(hosts.addresses[:2], hosts.prefixes, strict=False))
     one.run(*one.init_command())
-    for closed, port, expected, code in (two, 9094, "cannot reach this machine at", 1), (one, 9093, "cannot reach node 1", 69):
+    for closed, port, expected, code in [
+        *((two, port, "cannot reach this machine at", 1) for port in (9092, 9094, 8080)),
+        (one, 9093, "cannot reach node 1", 69),
+    ]:
         netns.run(*closed.prefix, "iptables", "-A", "INPUT", "-p", "tcp", "--dport", str(port), "-j", "DROP")
         assert re.search(f"{expected}.*:{port}", two.tool(*two.join_command(one, one.token), code=code))
         hosts.heal()
@@ -189,7 +225,10 @@ def test_tokens_pin_the_ca_expire_and_can_be_revoked(first, machine):
     assert "not a complete join token" in attempt(f"{prefix}.{name}.{secret}")
     assert "has expired" in attempt(first.tool("cluster", "token", "create", "--for", "1ms"))
     created = json.loads(first.tool("cluster", "token", "create", "--json"))
-    assert {json.loads(line)["id"] for line in first.tool("cluster", "token", "list", "--json").splitlines()} == {name, created["id"]}
+    assert {json.loads(line)["id"] for line in first.tool("cluster", "token", "list", "--json").splitlines()} == {
+        name,
+        created["id"],
+    }
     first.tool("cluster", "token", "revoke", created["id"])
     assert "unknown or revoked" in attempt(created["token"])
     assert any("Too many wrong tokens" in attempt(f"{prefix}.{name}.{'0' * 40}.{pin}") for _ in range(12))
@@ -212,14 +251,37 @@ def test_only_enrolled_nodes_act_as_brokers(first, machine):
     subject = json.loads(first.identity("enrollment.json").read_text())["subject"]
     for name in subject, "CN=admin":
         forged = second.directory / "forged.pem"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
-                        "-subj", f"/{name}", "-CA", second.identity("ca.pem"), "-CAkey", second.identity("ca.key"),
-                        "-keyout", forged, "-out", forged], check=True, capture_output=True)
+        subprocess.run(
+            [
+                "openssl",
+                "req",
+                "-x509",
+                "-newkey",
+                "ec",
+                "-pkeyopt",
+                "ec_paramgen_curve:P-256",
+                "-noenc",
+                "-subj",
+                f"/{name}",
+                "-CA",
+                second.identity("ca.pem"),
+                "-CAkey",
+                second.identity("ca.key"),
+                "-keyout",
+                forged,
+                "-out",
+                forged,
+            ],
+            check=True,
+            capture_output=True,
+        )
         assert not is_admitted(first, forged)
 
     context = ssl.create_default_context(cafile=first.identity("ca.pem"))
     context.load_cert_chain(second.identity("node.pem"))
-    with context.wrap_socket(socket.create_connection((first.host, first.port + 2), 10), server_hostname=first.host) as peer:
+    with context.wrap_socket(
+        socket.create_connection((first.host, first.port + 2), 10), server_hostname=first.host
+    ) as peer:
         assert responds(peer)
         second.stop()
         eventually(lambda: "unregistered" in first.remove("cluster", "unregister", 2, code=None), 30)
@@ -241,18 +303,30 @@ def test_a_command_that_is_killed_at_any_fsync_can_be_repeated(machine, command)
         first = machine()
         first.run(*first.init_command())
     node = machine()
-    words = node.init_command("--no-start") if command == "init" else node.join_command(first, first.token, "--no-start")
+    words = (
+        node.init_command("--no-start") if command == "init" else node.join_command(first, first.token, "--no-start")
+    )
     for step in range(1, 100):
         shutil.rmtree(node.node, ignore_errors=True)
         shutil.rmtree(node.directory / ".config", ignore_errors=True)
-        killer = ["strace", "-fo", os.devnull, "-e", "trace=fsync,fdatasync", "-e", f"inject=fsync,fdatasync:signal=KILL:when={step}"]
-        code = subprocess.run([*killer, binary(), *map(str, words)], env=node.env, capture_output=True, check=False).returncode
+        killer = [
+            "strace",
+            "-fo",
+            os.devnull,
+            "-e",
+            "trace=fsync,fdatasync",
+            "-e",
+            f"inject=fsync,fdatasync:signal=KILL:when={step}",
+        ]
+        code = subprocess.run(
+            [*killer, binary(), *map(str, words)], env=node.env, capture_output=True, check=False
+        ).returncode
         if code == 0:
             break
         assert code in (-signal.SIGKILL, 128 + signal.SIGKILL)
         assert f"node {1 if command == 'init' else 2} of cluster" in node.tool(*words)
         node.start()
-        eventually(lambda: "created" in node.tool("topic", "create", f"t{step}", "-r", 1, code=None), 30)
+        eventually(lambda step=step: "created" in node.tool("topic", "create", f"t{step}", "-r", 1, code=None), 30)
         node.stop()
         if command == "join":
             first.remove("topic", "delete", f"t{step}")
@@ -271,7 +345,11 @@ def test_the_commands_keep_data_and_edited_files(first, machine):
     assert "kept" in first.start().tool("topic", "list")
 
     foreign = machine()
-    for path, expected in (foreign.config, "another broker's configuration"), (foreign.node / "data/t-0/0.log", "holds data"):
+    for path, expected in [
+        (foreign.config, "another broker's configuration"),
+        (foreign.node / "data/t-0/0.log", "holds data"),
+        (foreign.identity("ca.key"), "left as it is"),
+    ]:
         path.parent.mkdir(parents=True)
         path.write_text("node.id=7\n")
         for words in foreign.init_command(), foreign.join_command(first, first.token):
@@ -327,6 +405,101 @@ def test_the_ca_is_replaced_without_a_restart(first, machine, tmp_path):
         node.identity("ca.pem").write_text(new)
     token = tmp_path / "token"
     pin = first.token.read_text().strip().split(".")[3]
-    token.write_text(eventually(lambda: re.match(rf"ntjoin1\.\w+\.\w+\.(?!{pin})\w+", first.tool("cluster", "token", "create", code=None)), 60)[0])
+    token.write_text(
+        eventually(
+            lambda: re.match(rf"ntjoin1\.\w+\.\w+\.(?!{pin})\w+", first.tool("cluster", "token", "create", code=None)),
+            60,
+        )[0]
+    )
     join(machine(), second, token)
+    assert "The node is running" in second.tool(*second.join_command(first, first.token))
     eventually(lambda: first.voters() == [1, 2, 3], 60)
+
+
+def three(first, machine):
+    others = [join(machine(), first) for _ in range(2)]
+    eventually(lambda: first.voters() == [1, 2, 3], 60)
+    return others
+
+
+def stop(node, observer):
+    node.stop()
+    eventually(lambda: "node_stopped" in observer.notes(), 60)
+
+
+def test_a_replaced_machine_stays_out_until_it_is_brought_back(first, machine):
+    first.tool("topic", "create", "only", "-p", 1)
+    first.tool("produce", "only", stdin="kept\n")
+    second, _ = three(first, machine)
+    token = shutil.copy(first.token, second.directory)
+    stop(first, second)
+    successor = machine()
+    successor.port, successor.http_port = first.port, first.http_port
+    assert "only current copy" in successor.tool(*successor.join_command(second, token), code=1)
+    stop(join(successor, second, token, "--replace"), second)
+
+    application_file(second, "after-the-replacement")
+    first.run("start", first.config, waits=False)
+    eventually(lambda: "is not a node of this cluster" in second.log(), 30)
+    time.sleep(5)
+    first.kill()
+    assert not any(b"after-the-replacement" in text for text in files(first).values())
+
+    assert "pass --replace" in first.tool(*first.join_command(second, token), code=1)
+    join(first, second, token, "--replace")
+    eventually(lambda: second.tool("consume", "only", "--request-timeout", 3000, code=None) == "kept\n", 60)
+
+
+def test_a_node_that_was_removed_by_mistake_returns_with_its_records(first, machine):
+    second = join(machine(), first)
+    first.tool("topic", "create", "only", "-p", 2, "-r", 1)
+    for partition in 0, 1:
+        first.tool("produce", "only", "-p", partition, stdin="kept\n")
+    stop(second, first)
+    first.remove("cluster", "unregister", 2)
+    assert "node_removed" in first.notes()
+    join(second, first, None, "--replace")
+    eventually(lambda: first.tool("consume", "only", "--request-timeout", 3000, code=None) == "kept\n" * 2, 60)
+
+
+@pytest.mark.parametrize("has_started", [False, True])
+def test_a_first_node_that_is_rolled_back_stops_and_can_return(machine, tmp_path, has_started):
+    first = machine()
+    first.tool(*first.init_command("--no-start"))
+    if has_started:
+        first.start().tool("topic", "create", "early")
+        first.stop()
+    shutil.copytree(first.node, tmp_path / "snapshot")
+    second, _ = three(first.start(), machine)
+    second.tool("topic", "create", "later")
+    first.destroy()
+    shutil.copytree(tmp_path / "snapshot", first.node)
+    first.run("start", first.config, waits=False)
+    assert first.process.wait(60) == 1
+    first.destroy()
+    eventually(lambda: "node_stopped" in second.notes(), 60)
+    assert "later" in join(first, second, tmp_path / "snapshot/token", "--replace").tool(
+        "topic", "list", "--command-config", first.node / "admin.properties"
+    )
+
+
+def test_backups_without_keys_are_restored(first, machine):
+    second = join(machine(), first)
+    first.tool("topic", "create", "t", "-p", 1)
+    first.tool("produce", "t", stdin="kept\n")
+    for node in second, first:
+        node.stop()
+        shutil.rmtree(node.node / "identity")
+    assert "cluster recover" in first.tool("start", first.config, code=1)
+    assert "Its CA is new" in first.tool("cluster", "recover", first.config, "--yes", "--survivor", 2)
+    first.start()
+    pin, token = first.token.read_text().strip().split(".")[3], first.directory / "new-token"
+    token.write_text(
+        eventually(
+            lambda: re.match(rf"ntjoin1\.\w+\.\w+\.(?!{pin})\w+", first.tool("cluster", "token", "create", code=None)),
+            60,
+        )[0]
+    )
+    shutil.rmtree(second.node / "data/__cluster_metadata-0")
+    join(second, first, token)
+    eventually(lambda: second.tool("consume", "t", "--request-timeout", 3000, code=None) == "kept\n", 60)

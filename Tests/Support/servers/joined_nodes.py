@@ -1,5 +1,6 @@
 """Machines that `cluster init` and `cluster join` set up, each with a directory and a home of its own."""
 
+import io
 import json
 import os
 import shutil
@@ -70,7 +71,7 @@ class Machine(Process):
         before = len(READY.findall(self.log()))
         with self.log_path.open("a") as log:
             self.process = subprocess.Popen(self._command(words), env=self.env, stdout=log, stderr=log)
-        self.process.stdout = open(os.devnull)  # `Process` closes it.
+        self.process.stdout = io.BytesIO()  # `Process` closes it.
         if waits:
             eventually(lambda: len(READY.findall(self.log())) > before or not self.is_alive(), 60, what="the start")
             self.check_alive()

@@ -3,8 +3,8 @@ package import Vocabulary
 
 /// Identifies the peers of a listener that admits only enrolled nodes.
 package enum NodeAdmission {
-    /// Every enrolled node has this one.
-    package static let principal: Principal = Principal("User:broker")
+    /// Every enrolled node has this one. No login gives a principal of its type.
+    package static let principal: Principal = Principal("Node:broker")
 
     /// - Returns: nil if the peer is not enrolled.
     package static func node(on connection: BrokerConnection, in image: ClusterImage) -> BrokerID? {

@@ -30,7 +30,8 @@ package struct JoinToken: Hashable, Sendable {
 /// The nodes that may act as brokers, and the tokens that admit more. Empty unless `cluster init` created the cluster.
 ///
 /// - No two nodes have the same subject or address.
-/// - An id is below `nextID`, and is given again only to a node at the address of its stopped holder.
+/// - An id is below `nextID`, and is given again only to a node at the address of its stopped holder, or to one with
+///   its data.
 package struct Enrollment: Hashable, Sendable {
     /// So many nodes make the cluster survive the loss of one.
     package static let protectedSize: Int = 3
@@ -81,7 +82,10 @@ package struct Enrollment: Hashable, Sendable {
 
 extension ClusterImage {
     /// The id that a joining node gets. At the address of a stopped node, it replaces that node.
-    package func enrollmentID(for node: EnrolledNode) throws(MetadataError) -> BrokerID {
+    /// - Parameter former: the id of its data, which it gets back if no other node has that.
+    package func enrollmentID(for node: EnrolledNode, former: BrokerID? = nil) throws(MetadataError)
+        -> BrokerID
+    {
         let enrollment: Enrollment = nodes.enrollment
         let own: BrokerID? = enrollment.id(ofSubject: node.subject)
         let holder: BrokerID? = enrollment.nodes.first { $1.hasAddress(of: node) }?.key
@@ -94,6 +98,11 @@ extension ClusterImage {
             return own
         }
         guard let holder else {
+            if let former, (1..<1 << 20).contains(former.value), enrollment.nodes[former] == nil,
+                self.node(former)?.isFenced ?? true
+            {
+                return former
+            }
             return BrokerID(max(enrollment.nextID, (nodesByID.last?.id.value ?? 0) + 1))
         }
         guard self.node(holder)?.isFenced ?? true else {

@@ -4,14 +4,16 @@ package import Vocabulary
 package enum EnrollmentCommand: Hashable, Sendable {
     /// The first node enrolls itself. It has no effect afterwards.
     case begin(BrokerID, EnrolledNode, authority: String, JoinToken)
-    case enroll(EnrolledNode, tokenID: String, secretHash: String)
+    case enroll(EnrolledNode, tokenID: String, secretHash: String, former: BrokerID? = nil)
     /// An enrolled node has a new address.
     case move(EnrolledNode)
+    /// The controller has a new certificate, as after the recovery of a node whose keys were lost.
+    case rekey(BrokerID, EnrolledNode)
     case setAuthority(String)
     case createToken(JoinToken)
     case revokeToken(String)
 
-    private enum Kind: UInt64 { case begin = 1, enroll, move, setAuthority, createToken, revokeToken }
+    private enum Kind: UInt64 { case begin = 1, enroll, move, setAuthority, createToken, revokeToken, rekey }
 
     func encode(to out: inout FieldWriter) {
         switch self {
@@ -21,13 +23,18 @@ package enum EnrollmentCommand: Hashable, Sendable {
             node.encode(to: &out)
             out.put(authority)
             token.encode(to: &out)
-        case .enroll(let node, let tokenID, let secretHash):
+        case .enroll(let node, let tokenID, let secretHash, let former):
             out.put(type: Kind.enroll)
             node.encode(to: &out)
             out.put(tokenID)
             out.put(secretHash)
+            out.put(former ?? .none)
         case .move(let node):
             out.put(type: Kind.move)
+            node.encode(to: &out)
+        case .rekey(let id, let node):
+            out.put(type: Kind.rekey)
+            out.put(id)
             node.encode(to: &out)
         case .setAuthority(let fingerprint):
             out.put(type: Kind.setAuthority)
@@ -48,9 +55,12 @@ package enum EnrollmentCommand: Hashable, Sendable {
                 input.broker(), EnrolledNode(from: &input), authority: input.string(), JoinToken(from: &input)
             )
         case .enroll:
-            self = try .enroll(
-                EnrolledNode(from: &input), tokenID: input.string(), secretHash: input.string())
+            let (node, id, hash, former) = try (
+                EnrolledNode(from: &input), input.string(), input.string(), input.broker()
+            )
+            self = .enroll(node, tokenID: id, secretHash: hash, former: former == .none ? nil : former)
         case .move: self = .move(try EnrolledNode(from: &input))
+        case .rekey: self = try .rekey(input.broker(), EnrolledNode(from: &input))
         case .setAuthority: self = .setAuthority(try input.string())
         case .createToken: self = .createToken(try JoinToken(from: &input))
         case .revokeToken: self = .revokeToken(try input.string())

@@ -12,10 +12,25 @@ struct EnrollmentFindings {
     init(_ image: ClusterImage) {
         let (enrollment, size) = (image.nodes.enrollment, Enrollment.protectedSize)
         guard enrollment.isActive else { return }
-        for id in enrollment.nodes.keys.sorted() where image.node(id) == nil {
+        let assigned: Set<BrokerID> = Set(
+            image.topicsByName.lazy.flatMap(image.partitions(of:)).flatMap(\.replicas))
+        for id in assigned.sorted() where enrollment.nodes[id] == nil {
+            add(
+                "node_removed", "Node \(id) was removed, but still has replicas.",
+                "To get its records back, run 'needletail cluster join --replace' on its machine. Do not format it."
+            )
+        }
+        for id in enrollment.nodes.keys.sorted() where image.node(id) == nil && !assigned.contains(id) {
             add(
                 "node_not_started", "Node \(id) has joined, but has never started.",
                 "Start it, or remove it with 'needletail cluster unregister \(id)'.")
+        }
+        for id in enrollment.nodes.keys.sorted() where image.node(id)?.isFenced ?? assigned.contains(id) {
+            add(
+                "node_stopped",
+                "Node \(id) has joined with 'cluster join' or 'cluster init', and is stopped.",
+                "On a new disk or machine, run 'needletail cluster join' with the same --host, and not 'format'."
+            )
         }
         guard image.brokers.count >= size else {
             add(

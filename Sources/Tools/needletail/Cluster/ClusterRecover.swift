@@ -8,6 +8,7 @@ import Glibc
 import Metadata
 import MetadataLog
 import RemoteLog
+import NodeSetup
 import Server
 import Vocabulary
 
@@ -54,7 +55,16 @@ struct ClusterRecover: ParsableCommand {
             }
             if !yes { try confirm() }
             try bucket.apply(recovery)
-            printNextSteps(after: recovery.plan, survivor: settings.nodeID)
+            if let identity = LostIdentity(settings) {
+                let isNew = identity.createsAuthority
+                try SetupOptions.reportingErrors(identity.replace)
+                print(
+                    "The node's key was missing, and it has a new one."
+                        + (isNew ? " Its CA is new too; give clients \(identity.authorityFile)." : ""))
+            }
+            printNextSteps(
+                after: recovery.plan, survivor: settings.nodeID,
+                usesJoin: recovery.image.nodes.enrollment.isActive)
         } catch let error as SettingsProblems {
             for problem in error.problems { complain("error: \(problem)") }
             throw ExitCode.failure
@@ -171,7 +181,7 @@ struct ClusterRecover: ParsableCommand {
         return lines + [""]
     }
 
-    private func printNextSteps(after plan: QuorumRecovery.Plan, survivor: Int32) {
+    private func printNextSteps(after plan: QuorumRecovery.Plan, survivor: Int32, usesJoin: Bool) {
         var number = 0
         func step(_ text: String, command: [String] = []) {
             number += 1
@@ -189,7 +199,16 @@ struct ClusterRecover: ParsableCommand {
             let ids = plan.otherBrokers.map(\.description).joined(separator: ", ")
             step("Stop each other broker (\(ids)), \(rejoin)")
         }
-        if !plan.lostVoters.isEmpty {
+        if usesJoin {
+            step(
+                "Check 'needletail cluster token list' and 'cluster nodes' for revoked tokens and removed nodes that have returned."
+            )
+        }
+        if usesJoin, !plan.lostVoters.isEmpty {
+            step(
+                "On each machine that has lost its disk or its keys, run 'needletail cluster join' with its old --host and a new token."
+            )
+        } else if !plan.lostVoters.isEmpty {
             step(
                 "Replace each lost voter under its old node.id and start it; its replicas refill by themselves:"
             )

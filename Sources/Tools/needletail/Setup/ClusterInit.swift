@@ -55,6 +55,9 @@ struct ClusterInit: ParsableCommand {
         let rest: String = "--host NAME" + (ca == nil ? "" : " --keystore FILE")
         print("To add two or more nodes within 24 hours, copy \(file) to each machine, and run:")
         print("  \(join) --token-file token \(rest)")
+        if !node.property.isEmpty {
+            print("Give each node its --property options too; they are not inherited.")
+        }
         guard isatty(STDOUT_FILENO) == 1 else { return }
         print("or, without copying:")
         print("  \(SetupOptions.tokenVariable)=\(token) \(join) \(rest)")

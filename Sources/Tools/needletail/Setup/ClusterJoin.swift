@@ -28,6 +28,13 @@ struct ClusterJoin: ParsableCommand {
             valueName: "path"),
         completion: .file())
     var tokenFile: String?
+    @Flag(
+        help:
+            "Replace a stopped node even if it has the only current copy of a partition. On a machine that was removed or replaced, return with its id and its data."
+    )
+    var replace: Bool = false
+    @Flag(help: "Do not require that the cluster reaches this machine's client and HTTP ports.")
+    var skipClientPortCheck: Bool = false
     @OptionGroup var node: SetupOptions
 
     func run() throws {
@@ -50,7 +57,8 @@ struct ClusterJoin: ParsableCommand {
         let result: SetupResult = try SetupOptions.reportingErrors {
             let listener = Listener(
                 name: "HTTP", host: endpoint.host.lowercased(), port: UInt16(endpoint.port))
-            var joining = try JoiningNode(template, through: listener, token: token)
+            var joining = try JoiningNode(template, through: listener, token: token, replaces: replace)
+            joining.checksClientPorts = !skipClientPortCheck
             return try joining.setUp()
         }
         node.report(result, template.layout)

@@ -94,6 +94,7 @@ struct SetupOptions: ParsableArguments {
         ]
         if let address = result.httpAddress { rows.append(["console", "https://\(address)"]) }
         for row in rows { print("  \(row[0])\(String(repeating: " ", count: 15 - row[0].count))\(row[1])") }
+        for warning in result.warnings { complain("warning: \(warning)") }
         // A missing home directory must not fail a node that is set up. The store has printed the reason.
         if (try? saveProfile(result, layout)) == nil {
             print("To administer the cluster, pass --command-config \(layout.adminFile).")

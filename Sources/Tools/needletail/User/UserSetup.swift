@@ -47,6 +47,17 @@ struct UserSetup: ParsableCommand {
         if name == "*" || name.unicodeScalars.contains(where: { $0.value <= 32 }) {
             throw ValidationError("The user's name cannot be '*', or contain spaces or control characters.")
         }
+        if name == "ANONYMOUS" {
+            throw ValidationError("ANONYMOUS stands for all clients that do not log in.")
+        }
+        if output == "-" {
+            throw ValidationError("--output must name a file, because the settings have a password.")
+        }
+        if let problem = (produce + consume).filter({ !$0.contains("*") && !$0.isEmpty }).compactMap(
+            TopicName.problem
+        ).first {
+            throw ValidationError("\(problem) For several topics, repeat the option.")
+        }
         if produce.isEmpty, consume.isEmpty { throw ValidationError("Specify --produce or --consume.") }
         for resource in produce + consume + group + transactionalID {
             if resource.isEmpty { throw ValidationError("A name must not be empty.") }
@@ -90,6 +101,7 @@ struct UserSetup: ParsableCommand {
         print(
             "\(current.isEmpty ? "created" : "updated") \(name); its settings are in \(files.map(\.path).joined(separator: " and "))"
         )
+        if files.count > 1 { print("If you move them, correct ssl.ca.location.") }
         if !consume.isEmpty, group.isEmpty {
             complain("warning: without --group, \(name) can only read partitions that it assigns itself")
         }

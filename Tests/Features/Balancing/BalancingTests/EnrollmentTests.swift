@@ -64,6 +64,29 @@ final class EnrollmentTests {
         #expect(try enroll("c", at: "c") == 4)
     }
 
+    @Test func `a node with data gets its id back unless another has it`() throws {
+        try [enroll("b", at: "b"), enroll("c", at: "c")].forEach { try register($0!) }
+        try run(.fenceBroker(2, epoch: image.broker(2)!.epoch))
+        try run(.unregisterBroker(2))
+        for (name, former) in [("b", 2), ("d", 3), ("e", 9)] as [(String, BrokerID)] {
+            let node = EnrolledNode(subject: name, host: name, port: 1)
+            try run(.nodes(.enrollment(.enroll(node, tokenID: "t", secretHash: "h", former: former))))
+        }
+        #expect(["b", "c", "d", "e"].map(enrollment.id(ofSubject:)) == [2, 3, 4, 9])
+    }
+
+    @Test func `running nodes can swap their addresses, and a key changes only to an unused one`() throws {
+        try [enroll("b", at: "b"), enroll("c", at: "c")].forEach { try register($0!) }
+        try run(.nodes(.enrollment(.move(EnrolledNode(subject: "b", host: "c", port: 1)))))
+        #expect([2, 3].map { enrollment.nodes[$0]?.host } == ["c", "b"])
+        func rekey(_ subject: String) throws {
+            try run(.nodes(.enrollment(.rekey(2, EnrolledNode(subject: subject, host: "c", port: 1)))))
+        }
+        #expect(throws: MetadataError.self) { try rekey("c") }
+        try rekey("new")
+        #expect(enrollment.id(ofSubject: "new") == 2 && enrollment.id(ofSubject: "b") == nil)
+    }
+
     @Test func `only a stopped node is replaced, and only at its address`() throws {
         try enroll("b", at: "b")
         try register(2)
