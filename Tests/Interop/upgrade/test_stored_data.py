@@ -55,7 +55,7 @@ def check(cluster, manifest):
 def test_every_released_format_is_stored():
     released = {"f3186a8", "719c83e", "f61c61a", "02d5bda", "f3b3b36", "27ef2a5", "672b494", "75c20c1", "level7"}
     released |= {"07621c0", "2a81d94", "f99db34", "5ad7f61", "level11", "level12", "level13", "level14", "level15"}
-    released |= {"level16", "level17", "level18", "level19", "level20", "level21"}
+    released |= {"level16", "level17", "level18", "level19", "level20", "level21", "level22"}
     assert {archive.name.split("-")[0] for archive in STORED} >= released
 
 
