@@ -148,7 +148,7 @@ package struct StopCheck {
             left == others
                 ? Finding(
                     code: "too_few_voters", message: message,
-                    remedy: "Stop fewer nodes, add voters, or accept the outage.")
+                    remedy: "Stop fewer nodes, add voters, or accept the outage with --accept-unavoidable.")
                 : Finding(
                     code: "quorum_at_risk", message: message,
                     remedy: waiting(for: others.subtracting(left)))
@@ -196,7 +196,8 @@ package struct StopCheck {
         return finding("min_isr_at_risk", atRisk, waiting(for: awaited))
             + finding(
                 "too_few_replicas", acceptsUnavoidable ? [] : unavoidable,
-                "Stop fewer brokers, raise the replication factor, or accept the outage.")
+                "Stop fewer brokers, raise the replication factor, or accept the outage with --accept-unavoidable."
+            )
             + Self.obstacles(hidden: hidden)
     }
 

@@ -16,8 +16,7 @@ package struct AlterJoinTokensRequest: RequestMessage {
 
     package init() {}
 
-    package init(tokenId: String = "", revokes: Bool = false, secretHash: String = "", lifetimeMs: Int64 = 0)
-    {
+    package init(tokenId: String = "", revokes: Bool = false, secretHash: String = "", lifetimeMs: Int64 = 0) {
         self.tokenId = tokenId
         self.revokes = revokes
         self.secretHash = secretHash
@@ -64,10 +63,7 @@ package struct AlterJoinTokensResponse: ResponseMessage {
 
     package init() {}
 
-    package init(
-        throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, expiryMs: Int64 = -1,
-        authority: String = ""
-    ) {
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, expiryMs: Int64 = -1, authority: String = "") {
         self.throttleTimeMs = throttleTimeMs
         self.errorCode = errorCode
         self.errorMessage = errorMessage
@@ -79,8 +75,7 @@ package struct AlterJoinTokensResponse: ResponseMessage {
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "AlterJoinTokensResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "AlterJoinTokensResponse.errorCode")
-        self.errorMessage = try readNullableString(
-            frame, &at, flexible: true, "AlterJoinTokensResponse.errorMessage")
+        self.errorMessage = try readNullableString(frame, &at, flexible: true, "AlterJoinTokensResponse.errorMessage")
         self.expiryMs = try readInt64(frame, &at, "AlterJoinTokensResponse.expiryMs")
         self.authority = try readString(frame, &at, flexible: true, "AlterJoinTokensResponse.authority")
         try skipTags(frame, &at, "AlterJoinTokensResponse")

@@ -47,10 +47,7 @@ package struct ListJoinTokensResponse: ResponseMessage {
 
     package init() {}
 
-    package init(
-        throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil,
-        tokens: [ListedJoinToken] = []
-    ) {
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, tokens: [ListedJoinToken] = []) {
         self.throttleTimeMs = throttleTimeMs
         self.errorCode = errorCode
         self.errorMessage = errorMessage
@@ -61,10 +58,8 @@ package struct ListJoinTokensResponse: ResponseMessage {
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ListJoinTokensResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "ListJoinTokensResponse.errorCode")
-        self.errorMessage = try readNullableString(
-            frame, &at, flexible: true, "ListJoinTokensResponse.errorMessage")
-        self.tokens = try readArray(
-            frame, &at, version: version, flexible: true, elementSizeMin: 10, "ListJoinTokensResponse.tokens")
+        self.errorMessage = try readNullableString(frame, &at, flexible: true, "ListJoinTokensResponse.errorMessage")
+        self.tokens = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 10, "ListJoinTokensResponse.tokens")
         try skipTags(frame, &at, "ListJoinTokensResponse")
     }
 

@@ -24,12 +24,7 @@ package struct ReadRestorePointRequest: RequestMessage {
 
     package init() {}
 
-    package init(
-        url: String = "", history: UUID128 = UUID128.zero, point: String = "",
-        topicId: UUID128 = UUID128.zero, partition: Int32 = -1, offset: Int64 = 0, verifyOnly: Bool = false,
-        leaseHolder: String? = nil, releasesLease: Bool = false, force: Bool = false,
-        alsoVerify: [VerifiedPartition] = []
-    ) {
+    package init(url: String = "", history: UUID128 = UUID128.zero, point: String = "", topicId: UUID128 = UUID128.zero, partition: Int32 = -1, offset: Int64 = 0, verifyOnly: Bool = false, leaseHolder: String? = nil, releasesLease: Bool = false, force: Bool = false, alsoVerify: [VerifiedPartition] = []) {
         self.url = url
         self.history = history
         self.point = point
@@ -52,17 +47,14 @@ package struct ReadRestorePointRequest: RequestMessage {
         self.partition = try readInt32(frame, &at, "ReadRestorePointRequest.partition")
         self.offset = try readInt64(frame, &at, "ReadRestorePointRequest.offset")
         self.verifyOnly = try readBool(frame, &at, "ReadRestorePointRequest.verifyOnly")
-        self.leaseHolder = try readNullableString(
-            frame, &at, flexible: true, "ReadRestorePointRequest.leaseHolder")
+        self.leaseHolder = try readNullableString(frame, &at, flexible: true, "ReadRestorePointRequest.leaseHolder")
         self.releasesLease = try readBool(frame, &at, "ReadRestorePointRequest.releasesLease")
         self.force = try readBool(frame, &at, "ReadRestorePointRequest.force")
         var tagsLeft: UInt32 = try readUVarint(frame, &at, "ReadRestorePointRequest")
         while let tag = try nextTag(frame, &at, &tagsLeft, "ReadRestorePointRequest") {
             switch tag.number {
             case 0:
-                self.alsoVerify = try readArray(
-                    frame, &at, version: version, flexible: true, elementSizeMin: 21,
-                    "ReadRestorePointRequest.alsoVerify")
+                self.alsoVerify = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 21, "ReadRestorePointRequest.alsoVerify")
             default:
                 at = tag.end
             }
@@ -77,8 +69,7 @@ package struct ReadRestorePointRequest: RequestMessage {
         size += stringSize(self.point, flexible: true)
         size += nullableStringSize(self.leaseHolder, flexible: true)
         if !self.alsoVerify.isEmpty {
-            size += taggedFieldSize(
-                0, byteCount: arraySize(self.alsoVerify, version: version, flexible: true))
+            size += taggedFieldSize(0, byteCount: arraySize(self.alsoVerify, version: version, flexible: true))
         }
         return size
     }
@@ -153,11 +144,7 @@ package struct ReadRestorePointResponse: ResponseMessage {
 
     package init() {}
 
-    package init(
-        throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, nextOffset: Int64 = -1,
-        byteCount: Int64 = 0, records: [UInt8] = [], abortedTransactions: [AbortedRange] = [],
-        damage: [String] = [], intactBytes: [Int64] = []
-    ) {
+    package init(throttleTimeMs: Int32 = 0, errorCode: Int16 = 0, errorMessage: String? = nil, nextOffset: Int64 = -1, byteCount: Int64 = 0, records: [UInt8] = [], abortedTransactions: [AbortedRange] = [], damage: [String] = [], intactBytes: [Int64] = []) {
         self.throttleTimeMs = throttleTimeMs
         self.errorCode = errorCode
         self.errorMessage = errorMessage
@@ -173,21 +160,17 @@ package struct ReadRestorePointResponse: ResponseMessage {
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ReadRestorePointResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "ReadRestorePointResponse.errorCode")
-        self.errorMessage = try readNullableString(
-            frame, &at, flexible: true, "ReadRestorePointResponse.errorMessage")
+        self.errorMessage = try readNullableString(frame, &at, flexible: true, "ReadRestorePointResponse.errorMessage")
         self.nextOffset = try readInt64(frame, &at, "ReadRestorePointResponse.nextOffset")
         self.byteCount = try readInt64(frame, &at, "ReadRestorePointResponse.byteCount")
         self.records = try readBytes(frame, &at, flexible: true, "ReadRestorePointResponse.records")
-        self.abortedTransactions = try readArray(
-            frame, &at, version: version, flexible: true, elementSizeMin: 17,
-            "ReadRestorePointResponse.abortedTransactions")
+        self.abortedTransactions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 17, "ReadRestorePointResponse.abortedTransactions")
         self.damage = try readStrings(frame, &at, flexible: true, "ReadRestorePointResponse.damage")
         var tagsLeft: UInt32 = try readUVarint(frame, &at, "ReadRestorePointResponse")
         while let tag = try nextTag(frame, &at, &tagsLeft, "ReadRestorePointResponse") {
             switch tag.number {
             case 0:
-                self.intactBytes = try readIntegers(
-                    frame, &at, flexible: true, "ReadRestorePointResponse.intactBytes")
+                self.intactBytes = try readIntegers(frame, &at, flexible: true, "ReadRestorePointResponse.intactBytes")
             default:
                 at = tag.end
             }
@@ -245,10 +228,8 @@ package struct ReadRestorePointResponse: ResponseMessage {
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.producerId = try readInt64(
-                frame, &at, "ReadRestorePointResponse.abortedTransactions.producerId")
-            self.firstOffset = try readInt64(
-                frame, &at, "ReadRestorePointResponse.abortedTransactions.firstOffset")
+            self.producerId = try readInt64(frame, &at, "ReadRestorePointResponse.abortedTransactions.producerId")
+            self.firstOffset = try readInt64(frame, &at, "ReadRestorePointResponse.abortedTransactions.firstOffset")
             try skipTags(frame, &at, "ReadRestorePointResponse.abortedTransactions")
         }
 

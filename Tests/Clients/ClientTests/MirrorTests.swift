@@ -192,7 +192,8 @@ struct MirrorTests {
     @Test func `stored faults keep their names, and unknown ones are ignored`() {
         #expect(
             MirrorFault.Kind.allCases.map(\.rawValue) == [
-                "source-lost-start", "source-lost-end", "source-replaced", "blocked", "schema-conflict",
+                "source-lost-start", "source-lost-end", "source-replaced", "target-lacks-start", "blocked",
+                "schema-conflict",
                 "missing-config", "diverged-subject", "wrong-position", "missed-tombstones", "skipped",
                 "missing-schemas", "unverified",
             ])

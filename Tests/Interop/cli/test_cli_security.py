@@ -22,6 +22,7 @@ from Support.broker import Broker, binary, eventually, free_port, needletail
 MODULES = "org.apache.kafka.common.security."
 # Far above the test's own time limit: a command that retries instead of failing makes the test fail.
 PATIENT = ("--request-timeout", "600000")
+SETUP = {"cluster init", "cluster join"}
 OFFLINE = {"start", "dev", "format", "cluster recover", "bench disk", "bench report"}
 OFFLINE |= {"log dump", "log dismiss", "log truncate"}
 
@@ -182,7 +183,7 @@ def test_every_command_that_connects_takes_command_config():
         if not any(n["name"] == "command-config" for a in command["arguments"] for n in a.get("names", []))
     }
     assert len(commands) > 50
-    assert {name for name in without if not name.startswith(("certificate ", "profile "))} == OFFLINE
+    assert {name for name in without if not name.startswith(("certificate ", "profile "))} == OFFLINE | SETUP
 
 
 def test_existing_commands_work_over_sasl_ssl(dev):

@@ -169,13 +169,14 @@ def test_a_scheduled_task_that_is_deleted_first_is_reported(queue):
     queue.put(b"next year", b"now", due={b"next year": now_ms() + 365 * 86_400_000})
     consumer = queue.consumer()
     drain(consumer, 1)
-    assert logged(queue.server, "due after retention.ms", queue.name)
+    # A thread of its own writes the log.
+    eventually(lambda: logged(queue.server, "due after retention.ms", queue.name), what="the warning")
     admin = AdminClient(queue.config)
     for future in admin.delete_records([TopicPartition(queue.name, 0, 2)]).values():
         future.result()
     (letter,) = queue.dead_letters(1)
     assert dict(letter.headers())["__dlq.errors.message"].startswith(b"Removed from the log")
-    assert logged(queue.server, "had not finished", queue.name)
+    eventually(lambda: logged(queue.server, "had not finished", queue.name), what="the warning")
 
 
 def test_tasks_that_are_deleted_while_the_workers_are_away_are_reported(queue):

@@ -18,6 +18,8 @@ from Support.formats.share_wire import ERRORS, GROUP_RESOURCE, Fields, call
 
 TOPIC_RESOURCE = 2
 GROUPS, SHARE_GROUPS = ["group-a", "group-b"], ["queue-a", "queue-b"]
+# The mirror sets these on the target even where the source has the default.
+ALWAYS_SET = {"cleanup.policy": "delete", "retention.ms": "604800000", "retention.bytes": "-1"}
 COMPACTED = {"cleanup.policy": "compact", "max.compaction.lag.ms": "100", "min.cleanable.dirty.ratio": "0.01"}
 TRANSIENT = re.compile(r".*(COORDINATOR|LEADER|CONCURRENT_TRANSACTIONS|UNKNOWN_TOPIC|OFFSET_NOT_AVAILABLE).*")
 # The kind of fact, the name by which a message would refer to it, and details.
@@ -61,14 +63,14 @@ def facts(cluster: Cluster, starts: dict[tuple[str, int], int]) -> dict[Fact, ob
     """`starts` are the source's log start offsets. A position before one is as good as that offset."""
     found: dict[Fact, object] = {}
     for topic, count in partition_counts(cluster).items():
-        configs = own_configs(cluster, TOPIC_RESOURCE, topic)
+        configs = ALWAYS_SET | own_configs(cluster, TOPIC_RESOURCE, topic)
         found["partitions", topic] = count
         found["configs", topic] = {name: value for name, value in configs.items() if not name.startswith("mirror.")}
         for partition, all_rows in rows(cluster, topic).items():
             kept = [row for row in all_rows if row[0] >= starts.get((topic, partition), 0)]
             # Each cluster compacts in its own time.
             if kept:
-                is_compacted = "cleanup.policy" in configs
+                is_compacted = configs["cleanup.policy"] == "compact"
                 found["records", topic, partition] = {row[2]: row for row in kept} if is_compacted else kept
     request(cluster, "FindCoordinator", 3, key=GROUPS[0])
     for group in GROUPS:

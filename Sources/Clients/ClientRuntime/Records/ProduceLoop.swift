@@ -97,6 +97,8 @@ package final class ProduceLoop {
         }
         input.rejects?.finish(line, isRejected: true)
         failed += 1
+        // An invalid record needs its line number, while a failed batch has too many.
+        if case .partition(_, .broker(.invalidRecord, _)) = error, failures?.last != line - 1 { collect() }
         if failures?.error != error { collect() }
         failures = (error, failures?.first ?? line, line, 1 + (failures?.count ?? 0))
     }
