@@ -39,8 +39,9 @@ package final class Partition: Sendable {
     private let isChanged: Atomic<Bool> = Atomic(false)
     private let isUnsettled: Atomic<Bool> = Atomic(false)
     private let fetcherIndex: Atomic<Int8> = Atomic(0)
-    /// The end of the first gap that the log was opened with.
-    private let startAfterLoss: Atomic<Int64> = Atomic(-1)
+    /// The ends of the first and the last gap that the log was opened with.
+    private let firstGapEnd: Atomic<Int64> = Atomic(-1)
+    private let lastGapEnd: Atomic<Int64> = Atomic(-1)
     private let topicTraffic: LazyReference<TrafficCounters> = LazyReference()
     private let shard: LazyReference<ShardStatus> = LazyReference()
 
@@ -86,14 +87,15 @@ package final class Partition: Sendable {
         self.init(id, topicID, disk, state, nil, ReplicaLog(nil, writeCaching: false))
     }
 
-    package func noteLostSegments(before start: Offset) {
-        startAfterLoss.store(start.value, ordering: .relaxed)
+    package func noteGaps(endingAt ends: [Offset]) {
+        firstGapEnd.store(ends.min()?.value ?? -1, ordering: .relaxed)
+        lastGapEnd.store(ends.max()?.value ?? -1, ordering: .relaxed)
     }
 
-    /// The log starts right after lost records, so it may start later than any deletion has asked for.
+    /// The log starts among lost records, so it may start later than any deletion has asked for.
     package var startsAfterLoss: Bool {
-        let start: Int64 = startAfterLoss.load(ordering: .relaxed)
-        return start >= 0 && start == tier.logStart.value
+        let (first, last) = (firstGapEnd.load(ordering: .relaxed), lastGapEnd.load(ordering: .relaxed))
+        return first >= 0 && first <= tier.logStart.value && tier.logStart.value <= last
     }
 
     // MARK: - Locks

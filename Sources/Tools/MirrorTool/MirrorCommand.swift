@@ -121,6 +121,9 @@ struct MirrorCopy: ParsableCommand {
         if replicationFactor ?? 1 < 1 { throw ValidationError("--replication-factor must be at least 1.") }
         if maxRate?.bytes == 0 { throw ValidationError("--max-rate must be more than 0.") }
         if interval.milliseconds < 100 { throw ValidationError("--interval must be at least 100ms.") }
+        if restoredSource, dryRun {
+            throw ValidationError("--restored-source cannot be combined with --dry-run.")
+        }
         guard let metricsListen else { return }
         if MirrorMetrics.listener(at: metricsListen) == nil {
             throw ValidationError("--metrics-listen needs HOST:PORT, such as 127.0.0.1:9650.")
@@ -151,7 +154,8 @@ struct MirrorCopy: ParsableCommand {
         defer { metrics?.stop() }
         link.observer = { metrics?.update($0, report) }
         try link.connect()
-        let (inventory, missingACLs) = try session.check(acceptsRestored: restoredSource)
+        if restoredSource { try session.adoptRestoredSource() }
+        let (inventory, missingACLs) = try session.check()
         if dryRun { return try printPlan(inventory, missingACLs: missingACLs, link) }
         if once { return try session.copyOnce(intervalMs: interval.milliseconds) }
         // A signal is how a mirror that follows its source is meant to stop.

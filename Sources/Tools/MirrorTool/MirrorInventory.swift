@@ -248,6 +248,11 @@ struct MirrorInventory {
                 "the target has a topic of that name with \(what); check the addresses, then skip it with --exclude-topic or delete it on the target"
             )
         }
+        if topic.restoredOrigin != nil {
+            return .refused(
+                "it was copied from another cluster id, and one of the two clusters is a restore of the other. If this source replaces that cluster, run the mirror with --restored-source; never do so for a drill"
+            )
+        }
         if topic.isRecreated {
             return .refused(
                 "it was deleted and re-created on the source, and the target may have the only copy of the old records; keep them with 'needletail mirror promote \(topic.name) --force', or delete it on the target to copy the new one"

@@ -30,7 +30,18 @@ final class MirrorPositions {
     /// By partition, the lowest position on the target that is being held back.
     private var heldAt: [TopicPartition: Int64] = [:]
 
-    init(_ link: MirrorLink, groups: MirrorGroups, waitingBeyond filter: NameFilter? = nil) {
+    /// The last `copy` has failed, or could not list the groups of a missing coordinator. They may still need their input.
+    private(set) var mayLackGroups: Bool = false
+    /// The topics that a promotion excludes remain a standby, unlike those that a mirror excludes.
+    private let waitsForExcluded: Bool
+
+    var waitsOnlyForOthers: Bool { !barrier.awaited.isEmpty && barrier.awaited.allSatisfy(others.contains) }
+
+    init(
+        _ link: MirrorLink, groups: MirrorGroups, waitingBeyond filter: NameFilter? = nil,
+        waitsForExcluded: Bool = false
+    ) {
+        self.waitsForExcluded = waitsForExcluded
         (source, target) = (
             MirrorCluster(link: link, side: .source), MirrorCluster(link: link, side: .target)
         )
@@ -74,14 +85,16 @@ final class MirrorPositions {
     func copy(upTo ends: [TopicPartition: Int64], isFinal: Bool) throws -> (
         groups: [MirrorGroups.Group], queues: [MirrorQueues.Queue]
     ) {
-        let released = barrier.released ?? [:]
+        mayLackGroups = true
+        let (released, lackedCoordinator) = (
+            barrier.released ?? [:], try MirrorGroups.lacksCoordinator(source)
+        )
         let copied = (
             groups: try groups.copy(upTo: ends, released: released, isFinal: isFinal),
             queues: try queues.copy(upTo: ends, released: released)
         )
-        // A group without a coordinator is not listed, but still needs its input.
-        let kept = try !heldAt.isEmpty && MirrorGroups.lacksCoordinator(source) ? heldAt : [:]
-        heldAt = (copied.groups.map(\.heldAt) + copied.queues.map(\.heldAt)).reduce(into: kept) {
+        mayLackGroups = try lackedCoordinator || MirrorGroups.lacksCoordinator(source)
+        heldAt = (copied.groups.map(\.heldAt) + copied.queues.map(\.heldAt)).reduce(into: [:]) {
             $0.merge($1, uniquingKeysWith: min)
         }
         return copied
@@ -137,10 +150,11 @@ final class MirrorPositions {
 
     /// The target's mirrors of this source that are neither selected nor excluded.
     private func otherMirrors() throws -> Set<TopicPartition> {
-        guard let filter, !filter.includesAll else { return [] }
+        guard let filter, waitsForExcluded || !filter.includesAll else { return [] }
         let view = try source.metadata()
         let names = try target.metadata().sortedTopics.map(\.name).filter {
-            view.topics[$0] != nil && !filter.selects($0) && !filter.excludes($0) && $0 != TopicName.schemas
+            view.topics[$0] != nil && !filter.selects($0) && (waitsForExcluded || !filter.excludes($0))
+                && $0 != TopicName.schemas
         }
         var places: Set<TopicPartition> = []
         for names in names.chunks(of: MirrorCluster.itemsPerRequest) {

@@ -217,8 +217,10 @@ struct MirrorPromote: ParsableCommand {
         _ report: MirrorReport
     ) throws -> MirrorComparison.Positions {
         if ends.isEmpty { return try comparison.positions(at: .source) }
-        // After a dry run the topics remain a standby, whose positions must also wait for the other topics.
-        let copier = groups.map { MirrorPositions(link, groups: $0, waitingBeyond: dryRun ? filter : nil) }
+        // Until the checks have passed, the topics remain a standby, whose positions also wait for the other topics.
+        var copier = groups.map {
+            MirrorPositions(link, groups: $0, waitingBeyond: filter, waitsForExcluded: true)
+        }
         func copyPositions() throws -> (groups: [MirrorGroups.Group], queues: [MirrorQueues.Queue]) {
             guard let copier else { return ([], []) }
             try copier.hold(copier.read(isFinal: true), MirrorInventory(link, selecting: filter))
@@ -237,7 +239,7 @@ struct MirrorPromote: ParsableCommand {
         let places = ends.keys.filter { mirrored.contains($0.topic) }.sorted()
         let sourceStarts = link.sourceStarts
         let after = try copyPositions()
-        if let delay = copier?.delay { report.problem(delay.message) }
+        if let delay = copier?.delay, copier?.waitsOnlyForOthers == false { report.problem(delay.message) }
         try topics.trim(
             inventory, limits: sourceStarts.merging(copier?.deletionLimits ?? [:], uniquingKeysWith: min),
             SourceLossCheck(link, store: faults))
@@ -263,6 +265,13 @@ struct MirrorPromote: ParsableCommand {
         check(before.groups, after.groups, ends, report)
         check(before.queues, after.queues, ends, report)
         try requireNoProblems(report)
+        if !dryRun, copier?.delay != nil {
+            copier = groups.map { MirrorPositions(link, groups: $0) }
+            let last = try copyPositions()
+            check(after.groups, last.groups, ends, report)
+            check(after.queues, last.queues, ends, report)
+            try requireNoProblems(report)
+        }
         return positions
     }
 

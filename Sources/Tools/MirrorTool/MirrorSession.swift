@@ -2,6 +2,7 @@ import Admin
 import ArgumentParser
 import Client
 import CommandSupport
+import Metadata
 import MirrorCopy
 import Vocabulary
 
@@ -37,9 +38,23 @@ final class MirrorSession {
         )
     }
 
+    /// For `--restored-source`. The registry's topic is mirrored without being selected.
+    func adoptRestoredSource() throws {
+        for selection in [filter, try NameFilter(included: [TopicName.schemas], excluded: [])] {
+            // The target's brokers may show the change late.
+            for _ in 0..<10 {
+                let former = try MirrorInventory(link, selecting: selection).topics.filter {
+                    $0.restoredOrigin != nil
+                }
+                if former.isEmpty { break }
+                try topics.adoptSource(of: former)
+                try link.wait(milliseconds: 200)
+            }
+        }
+    }
+
     /// Refuses to start, before anything is changed, if a selected topic cannot be created or holds other data.
-    /// - Parameter acceptsRestored: the source may have another cluster id than the one that was copied.
-    func check(acceptsRestored: Bool) throws -> (inventory: MirrorInventory, missingACLs: Int) {
+    func check() throws -> (inventory: MirrorInventory, missingACLs: Int) {
         try topics.requireMirrorSupport()
         var inventory = try MirrorInventory(link, selecting: filter)
         for pattern in filter.unmatched(by: inventory.topics.map(\.name)) {
@@ -51,14 +66,9 @@ final class MirrorSession {
                 "the source has no topic ids, so a topic that is re-created there is detected only by its records"
             )
         }
-        if !acceptsRestored, let topic = inventory.topics.first(where: { $0.restoredOrigin != nil }) {
-            throw MirrorError(
-                "the source was restored from the cluster that \(topic.name) was copied from. If it replaces that cluster, pass --restored-source; never do so for a drill"
-            )
-        }
         // A mirror whose source topic has changed is reported in each pass, and must not keep the others from resuming.
         var problems = inventory.topics.filter {
-            $0.source != nil && $0.target != nil && !$0.hasSameSourceCluster
+            $0.source != nil && $0.target != nil && (!$0.hasSameSourceCluster || $0.restoredOrigin != nil)
         }.compactMap(\.refusal)
         if problems.isEmpty {
             problems = try topics.create(inventory.topics.filter { $0.state == .new }, validateOnly: true)
@@ -138,7 +148,6 @@ final class MirrorSession {
 
     private func copyTopics() throws -> MirrorInventory {
         var inventory = try MirrorInventory(link, selecting: filter)
-        try topics.adoptSource(of: inventory.topics)
         try reporting { try losses.review(&inventory) }
         // After the last promotion the target's ACLs are the operator's. A new topic must not precede its ACLs.
         if inventory.topics.isEmpty || inventory.topics.contains(where: { $0.state != .promoted }) {
@@ -172,6 +181,7 @@ final class MirrorSession {
 
     /// - Parameter starts: older than the last copy of the positions, which an application commits before it deletes.
     private func trim(_ inventory: MirrorInventory, upTo starts: [TopicPartition: Int64]) throws {
+        if positions?.mayLackGroups == true { return }
         let limits = starts.merging(positions?.deletionLimits ?? [:], uniquingKeysWith: min)
         try topics.trim(inventory, limits: limits, losses)
     }

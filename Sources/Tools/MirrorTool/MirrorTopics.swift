@@ -200,8 +200,17 @@ final class MirrorTopics {
 
     func updateConfigs(of topics: [Topic]) throws {
         try extendRetention(of: topics.filter { $0.has(.lostStart) })
+        for topic in try topics.filter({ try $0.has(.lostStart) && hasOtherPolicy($0) }) {
+            let missing = Self.keepingConfigs.filter { topic.targetConfigs[$0.name]?.value != $0.value }
+            try alter(topic, set: missing, delete: []).forEach(report.problem)
+        }
         for topic in topics where topic.state == .mirroring && !topic.has(.lostStart) {
-            let (set, delete) = try configChanges(of: topic)
+            var (set, delete) = try configChanges(of: topic)
+            // After a demotion, a topic may have these values only as defaults.
+            set += wantedConfigs(of: topic).sorted { $0.key < $1.key }.filter { name, value in
+                Self.deletingConfigs.contains(name)
+                    && topic.targetConfigs[name].map { !$0.isOverride && $0.value == value } == true
+            }.map { ($0.key, $0.value) }
             var refusals: [String] = try alter(topic, set: set, delete: delete)
             if !refusals.isEmpty { refusals = try alterSeparately(topic, set: set, delete: delete) }
             let isMissing: Bool = incomplete.contains(topic.name) || !refusals.isEmpty

@@ -21,7 +21,7 @@ final class SourceLossCheck {
     private let store: MirrorFaultStore
     /// As of the last comparison, by target topic. When tiering ends, each replica keeps only its own local records, so
     /// a later leader can lack more.
-    private var leaders: [TopicID: [BrokerID]] = [:]
+    private var leaders: [TopicID: [LeaderEpoch]] = [:]
 
     init(_ link: MirrorLink, store: MirrorFaultStore) {
         (source, target, self.store) = (
@@ -70,9 +70,12 @@ final class SourceLossCheck {
     {
         guard !Canary.mirrorsLosses.isChosen, let generation, let id = topic.target?.id else { return true }
         guard generation == store.generation(of: id) else { return false }
-        guard generation.hasLostRemoteRecords, topic.sourceConfigs["remote.storage.enable"]?.value != "true"
-        else { return true }
-        let current: [BrokerID] = view?.partitions.map(\.leader) ?? []
+        // `topic disable-tiering` loses nothing, and removes the second config. Retention by size would pass for a loss.
+        let configs = ["remote.storage.enable", "remote.log.delete.on.disable", "retention.bytes"].map {
+            topic.sourceConfigs[$0]?.value
+        }
+        guard generation.hasLostRemoteRecords, configs == ["false", "true", "-1"] else { return true }
+        let current: [LeaderEpoch] = view?.partitions.map(\.leaderEpoch) ?? []
         leaders[id] = leaders[id] ?? current
         return leaders[id] == current
     }
@@ -107,7 +110,7 @@ final class SourceLossCheck {
                 places.allSatisfy({ generations[$0] == generation })
             else { continue }
             store.accept(generation, of: mirrored.targetID)
-            leaders[mirrored.targetID] = sourceView.topics[topic.name]?.partitions.map(\.leader)
+            leaders[mirrored.targetID] = sourceView.topics[topic.name]?.partitions.map(\.leaderEpoch)
         }
     }
 

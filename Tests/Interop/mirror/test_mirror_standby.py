@@ -73,7 +73,8 @@ def test_a_source_that_is_restored_under_a_new_cluster_id_is_followed_and_gets_i
     source = new_cluster(1, properties(f"file://{bucket}")).start()
     source.tool("cluster", "restore", "--from", f"file://{bucket}")
     source.write("tiered", {0: [b"after"]})
-    assert "pass --restored-source" in mirror(source, standby, "--once", code=1)
+    for words in ["--once"], ["promote", "--all", "--dry-run"]:
+        assert "with --restored-source" in mirror(source, standby, *words, code=1)
     assert standby.values("tiered") == {0: numbered(30)}
     assert LOST_START in mirror(source, standby, "--once", "--restored-source", code=1)
     assert standby.values("tiered") == {0: [*numbered(30), b"after"]}
@@ -459,6 +460,7 @@ def test_the_way_back_is_open_if_the_old_cluster_lacks_only_expired_records(quic
     eventually(lambda: bounds(old, "t") == (3, 3), 30)
     mirror(new, old, "demote", "t", "--quiet-for", "100ms")
     mirror(new, old, "--once")
+    assert "cleanup.policy=delete" in old.tool("topic", "describe", "t")
     assert bounds(new, "t") == (0, 4) and "promoted t" in mirror(new, old, "promote", "t", *QUIET)
 
 
@@ -470,5 +472,8 @@ def test_a_dry_run_moves_no_position_ahead_of_its_results(quick):
     mirror(source, standby, "--once")
     source.write("out", {0: numbered(20)})
     source.commit("g", "in", 20)
-    assert "out-0 lacks records" in mirror(source, standby, "promote", "in", "--dry-run", *QUIET, code=1)
-    assert standby.committed("g", "in") <= 0
+    for selection in ["in"], ["--all", "--exclude-topic", "out"]:
+        assert "would promote in" in mirror(source, standby, "promote", *selection, "--dry-run", *QUIET)
+        assert standby.committed("g", "in") <= 0
+    mirror(source, standby, "promote", "in", *QUIET)
+    assert standby.committed("g", "in") == 20

@@ -185,7 +185,8 @@ def test_a_restored_cluster_follows_its_original_to_a_moved_bucket(start, bucket
     drill.tool("cluster", "restore", "--from", f"file://{tmp_path}/moved/prod2")
     assert drill.values("t") == {0: values}
     drill.stop()
-    shutil.rmtree(tmp_path / "moved/prod")
+    # The restored cluster keeps writing its lease there, which a removal could race with.
+    (tmp_path / "moved/prod").rename(tmp_path / "removed")
     drill.start()
 
     def is_reported():

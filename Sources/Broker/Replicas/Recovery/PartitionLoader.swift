@@ -270,7 +270,7 @@ package final class PartitionLoader {
         case .log(let log, let report):
             if let report { summary.add(report, job.id) } else { summary.addMissing(job.id) }
             let partition = replica(job, log, highWatermark: job.highWatermark ?? 0, in: index)
-            if let start = report?.gapEnds.min() { partition.noteLostSegments(before: start) }
+            partition.noteGaps(endingAt: report?.gapEnds ?? [])
             return partition
         case .closed(let log):
             summary.addClosed()
