@@ -175,9 +175,7 @@ struct PeerAuthenticator {
     ) -> String? {
         guard config.security[config.security.controllerListener].admitsOnlyNodes else { return nil }
         let enrolled: BrokerID? = NodeAdmission.node(on: connection, in: image)
-        if mayBeNewer, enrolled == nil {
-            return image.nodes.enrollment.wasRemoved(id) ? "node \(id) was removed from the cluster" : nil
-        }
+        if mayBeNewer, enrolled == nil { return nil }
         guard let enrolled else { return fail(connection, NodeAdmission.refusal(of: connection)) }
         return enrolled == id
             ? nil : fail(connection, "the peer has the certificate of node \(enrolled), but node.id \(id)")

@@ -326,7 +326,7 @@ package final class QuorumMember {
         questions.giveUpUnderWay()
         tell(.leader(replica.leader?.id ?? .none))
         links.aim(at: replica.voters, leader: replica.leader)
-        if state.metadata.image.nodes.enrollment.isActive { links.closeRemoved(in: securityImage, leader: replica.leader?.id) }
+        if config.security[config.security.controllerListener].admitsOnlyNodes { links.closeRemoved(in: securityImage, leader: replica.leader?.id) }
         leaderInReach()
     }
 

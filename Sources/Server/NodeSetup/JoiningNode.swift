@@ -16,6 +16,8 @@ package struct JoiningNode {
     private let replaces: Bool
     /// Off where a firewall keeps the nodes from these ports.
     package var checksClientPorts: Bool = true
+    /// The operator gives up what only the machine that replaced this one has.
+    package var discardsSuccessor: Bool = false
     private var identity: NodeIdentity { files.identity }
 
     /// - Parameter server: the HTTP listener of a running node.
@@ -54,7 +56,7 @@ package struct JoiningNode {
             "formerId": .of(replaces && files.isConfigured ? files.settings.nodeID : nil),
         ]
         var (record, isReplacement) = (stored ?? .null, false)
-        if stored?["subject"]?.string == subject, !replaces || isEnrolled(request) {
+        if stored?["subject"]?.string == subject, !replaces || !isLockedOut(request) {
             try requireStillEnrolled(request)
             if files.isConfigured, try files.isFormatted() { return files.result(wasComplete: true) }
         } else {
@@ -90,15 +92,16 @@ package struct JoiningNode {
             identity.has(.authority)
         {
             throw SetupError(
-                "this node belongs to cluster \(stored["clusterId"]?.string ?? ""), and the token to another. \(startOver)"
+                "this node belongs to cluster \(stored["clusterId"]?.string ?? ""), and the token has another CA. If 'cluster recover' has given this cluster a new one, move only \(identity.directory) away. \(startOver)"
             )
         }
         return stored
     }
 
-    private func isEnrolled(_ request: JSON) -> Bool {
-        (try? JoinClient(to: server, token: token, waits: true).post("check", request))?["isEnrolled"]?.isTrue
-            == true
+    /// False if the cluster cannot be asked.
+    private func isLockedOut(_ request: JSON) -> Bool {
+        (try? JoinClient(to: server, token: token, waits: false).post("check", request))?["isEnrolled"]?
+            .isTrue == false
     }
 
     /// The command also starts the node, so it must work with an expired token, and while the cluster is down.
@@ -130,13 +133,7 @@ package struct JoiningNode {
         let client = try JoinClient(to: server, token: token, waits: true)
         let plan: JSON = try client.post("check", request)
         try requireSameNode(as: plan, stored: stored)
-        if let count = plan["offlinePartitions"]?.integer, count > 0, !replaces,
-            try !files.isConfigured || !files.isFormatted()
-        {
-            throw SetupError(
-                "this machine would replace node \(plan["nodeId"] ?? .null), which may have the only current copy of \(count) partitions. Start that node, or if its disk is lost, pass --replace"
-            )
-        }
+        try requireNoLoss(plan)
         if let rack = plan["rack"]?.string, files.template.rack == nil, !files.isConfigured {
             throw SetupError(
                 "this machine would replace node \(plan["nodeId"] ?? .null) of rack \(rack). Pass its rack with --rack"
@@ -161,6 +158,29 @@ package struct JoiningNode {
         }
         try requireSameNode(as: response, stored: stored)
         return response
+    }
+
+    /// The disk on which the id last ran may have records that no other has.
+    private func requireNoLoss(_ plan: JSON) throws {
+        guard let count = plan["offlinePartitions"]?.integer, count > 0 else { return }
+        let (id, risk): (JSON, String) = (
+            plan["nodeId"] ?? .null, "which may have the only current copy of \(count) partitions"
+        )
+        guard files.isConfigured, try files.layout.actingAsOwner(files.isFormatted) else {
+            if replaces { return }
+            throw SetupError(
+                "this machine would replace node \(id), \(risk). Start that node, or if its disk is lost, pass --replace"
+            )
+        }
+        let (registered, own): ([String], [String]) = (
+            plan["directories"]?.items.compactMap(\.string) ?? [], files.directoryIDs
+        )
+        guard !registered.isEmpty, !registered.contains(where: own.contains), !discardsSuccessor else {
+            return
+        }
+        throw SetupError(
+            "node \(id) has run on another disk since, \(risk). Start that machine, or to give up what only it has, pass --discard-successor"
+        )
     }
 
     /// A node that has its properties or its data must get its id back.

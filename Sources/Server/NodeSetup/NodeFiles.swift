@@ -70,6 +70,12 @@ struct NodeFiles {
         try StorageFormat.Member(file: layout.configFile, settings: settings).isFormatted()
     }
 
+    var directoryIDs: [String] {
+        settings.logDirs.compactMap { readBytes("\($0)/meta.properties") }.compactMap {
+            Properties(bytes: $0, source: "")["directory.id"]
+        }
+    }
+
     func requireNoData() throws {
         let used = settings.logDirs.first {
             listDirectory($0)?.contains { !["lost+found", ".snapshot", ".zfs"].contains($0) } == true

@@ -55,7 +55,7 @@ package struct NodeTemplate {
                 ]
             ),
             (
-                "Security. The nodes are Node:broker.",
+                "Security. The nodes are the super user Node:broker.",
                 [
                     ("ssl.keystore.location", keyStore ?? NodeIdentity.File.keyStore.path(in: identity)),
                     ("ssl.truststore.location", NodeIdentity.File.authority.path(in: identity)),
@@ -63,7 +63,7 @@ package struct NodeTemplate {
                     ("listener.name.internal.ssl.client.auth", "required"),
                     ("sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256"),
                     ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
-                    ("super.users", "User:\(Self.admin);Node:broker"),
+                    ("super.users", "User:\(Self.admin)"),
                 ]
             ),
             (

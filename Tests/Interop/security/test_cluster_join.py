@@ -411,7 +411,10 @@ def test_the_ca_is_replaced_without_a_restart(first, machine, tmp_path):
             60,
         )[0]
     )
-    join(machine(), second, token)
+    # The listeners reload their files a moment later.
+    third = machine()
+    eventually(lambda: "is node 3" in third.tool(*third.join_command(second, token, "--no-start"), code=None), 30)
+    third.start()
     assert "The node is running" in second.tool(*second.join_command(first, first.token))
     eventually(lambda: first.voters() == [1, 2, 3], 60)
 
@@ -446,7 +449,8 @@ def test_a_replaced_machine_stays_out_until_it_is_brought_back(first, machine):
     assert not any(b"after-the-replacement" in text for text in files(first).values())
 
     assert "pass --replace" in first.tool(*first.join_command(second, token), code=1)
-    join(first, second, token, "--replace")
+    assert "--discard-successor" in first.tool(*first.join_command(second, token, "--replace"), code=1)
+    join(first, second, token, "--replace", "--discard-successor")
     eventually(lambda: second.tool("consume", "only", "--request-timeout", 3000, code=None) == "kept\n", 60)
 
 
@@ -503,3 +507,17 @@ def test_backups_without_keys_are_restored(first, machine):
     shutil.rmtree(second.node / "data/__cluster_metadata-0")
     join(second, first, token)
     eventually(lambda: second.tool("consume", "t", "--request-timeout", 3000, code=None) == "kept\n", 60)
+
+
+def test_a_stale_node_follows_a_leader_that_it_knew_as_removed(first, machine):
+    second, _ = three(first, machine)
+    returning, stale = join(machine(), first), join(machine(), first)
+    stop(returning, first)
+    first.remove("cluster", "unregister", 4)
+    eventually(lambda: f":{returning.port + 1}" not in stale.identity("peers").read_text(), 30)
+    stale.stop()
+    join(returning, first, None, "--replace")
+    first.remove("cluster", "add-voter", 4, "--endpoint", f"{returning.host}:{returning.port + 1}")
+    first.tool("cluster", "transfer-leadership", "--to", 4)
+    stale.start()
+    assert "created" in stale.tool("topic", "create", "t") and second.is_alive()

@@ -120,7 +120,9 @@ struct SecurityReader {
             reader.add(
                 "super.users", "'\(name)' is not a principal; write User:NAME, separated by semicolons")
         }
-        return Set(names.filter { !$0.isEmpty }.map { Principal($0) })
+        let nodes: [Principal] =
+            reader[SecurityProperties.nodeIdentityDir].isEmpty ? [] : [NodeAdmission.principal]
+        return Set(names.filter { !$0.isEmpty }.map { Principal($0) } + nodes)
     }
 
     func authorizer(superUsers: Set<Principal>, _ reader: inout SettingsReader) -> (any Authorizer)? {

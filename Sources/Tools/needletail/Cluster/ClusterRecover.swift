@@ -53,6 +53,11 @@ struct ClusterRecover: ParsableCommand {
                         + "If it was recovered already, recovering this broker too splits the cluster in two."
                 )
             }
+            if LostIdentity(settings)?.createsAuthority == true {
+                say([
+                    "This node lacks the cluster's CA, so it gets a new one, and every other node must join again without its identity directory. To avoid that, first copy ca.pem and ca.key from a survivor."
+                ])
+            }
             if !yes { try confirm() }
             try bucket.apply(recovery)
             if let identity = LostIdentity(settings) {

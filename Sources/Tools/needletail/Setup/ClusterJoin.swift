@@ -35,6 +35,8 @@ struct ClusterJoin: ParsableCommand {
     var replace: Bool = false
     @Flag(help: "Do not require that the cluster reaches this machine's client and HTTP ports.")
     var skipClientPortCheck: Bool = false
+    @Flag(help: "Return although the machine that replaced this one may have the only copy of newer records.")
+    var discardSuccessor: Bool = false
     @OptionGroup var node: SetupOptions
 
     func run() throws {
@@ -58,7 +60,7 @@ struct ClusterJoin: ParsableCommand {
             let listener = Listener(
                 name: "HTTP", host: endpoint.host.lowercased(), port: UInt16(endpoint.port))
             var joining = try JoiningNode(template, through: listener, token: token, replaces: replace)
-            joining.checksClientPorts = !skipClientPortCheck
+            (joining.checksClientPorts, joining.discardsSuccessor) = (!skipClientPortCheck, discardSuccessor)
             return try joining.setUp()
         }
         node.report(result, template.layout)
