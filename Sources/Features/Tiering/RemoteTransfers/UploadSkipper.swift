@@ -20,11 +20,17 @@ package final class UploadSkipper: RecordSkipper {
     private let loop: LoopEnvironment
     /// The log end offset of each partition at its last attempt, if that has failed.
     private var attempts: [TopicIDPartition: Offset?] = [:]
+    /// Their last attempt only verified a log that reached the leader's start. They skip if that start moves past it.
+    private var verified: Set<TopicIDPartition> = []
     private var failureLine: RepeatedLine = RepeatedLine()
 
     package init(loop: LoopEnvironment) { self.loop = loop }
 
-    func forget(_ key: TopicIDPartition) { if !attempts.isEmpty { attempts[key] = nil } }
+    func forget(_ key: TopicIDPartition) {
+        if attempts.isEmpty { return }
+        attempts[key] = nil
+        verified.remove(key)
+    }
 
     /// An in-sync replica keeps its log unless the leader has none of it.
     func shouldSkip(_ partition: Partition, leaderStart: Offset, isInSync: @autoclosure () -> Bool) -> Bool {
@@ -36,7 +42,7 @@ package final class UploadSkipper: RecordSkipper {
         let skipsAll = skipsAllUploaded(partition)
         if end < leaderStart {
             return max(leaderStart, skipsAll ? log.evictableEnd : 0) > log.start
-                && attempts[partition.key] != .some(end)
+                && (attempts[partition.key] != .some(end) || verified.contains(partition.key))
         }
         if attempts[partition.key] != .some(end), mayHaveDiverged(partition, before: leaderStart), !isInSync()
         {
@@ -93,6 +99,8 @@ package final class UploadSkipper: RecordSkipper {
             guard let completion = completion.take() else { return }
             var adjustment = try? result.get()
             attempts[partition.key] = .some(adjustment == nil ? partition.logEnd : nil)
+            verified.remove(partition.key)
+            if adjustment == nil, partition.logEnd >= leaderStart { verified.insert(partition.key) }
             if case .failure(let error) = result, let count = failureLine.occurred(at: loop.now) {
                 loop.turn.log(
                     .warning,
