@@ -209,7 +209,7 @@ package final class QuorumMember {
         case .hello(let hello):
             if links.admit(link, as: hello.key.id, leader: replica.leader?.id, image: securityImage) { return greeted(link, hello) }
             // A first node that was rolled back has forgotten the nodes that it would learn this from.
-            guard replica.voters.keys == [replica.me], securityImage.nodes.enrollment.isActive, !securityImage.nodes.enrollment.wasRemoved(hello.key.id),
+            guard replica.voters.keys == [replica.me], securityImage.nodes.enrollment.isActive,
                 links.hasForked(from: hello, on: link, lineage)
             else { return }
             stopIfOutvoted(.forked, by: hello)
@@ -242,6 +242,8 @@ package final class QuorumMember {
 
     @_optimize(none)
     private func stopIfOutvoted(_ conflict: Lineage.Conflict, by hello: PeerHello) {
+        // A removed node has no say, even if someone has recovered it.
+        if securityImage.nodes.enrollment.wasRemoved(hello.key.id) { return }
         // A wiped or restored founder can elect itself, unaware that the quorum has grown.
         let isOutgrown = replica.voters.keys == [replica.me] && hello.voters.count > 1
         let isPeerOutgrown = hello.voters.count == 1 && replica.voters.voters.count > 1

@@ -166,7 +166,8 @@ package struct JoiningNode {
         let (id, risk): (JSON, String) = (
             plan["nodeId"] ?? .null, "which may have the only current copy of \(count) partitions"
         )
-        guard files.isConfigured, try files.layout.actingAsOwner(files.isFormatted) else {
+        // For a machine that was a node, --replace means its return, and not that the other disk is lost.
+        guard identity.has(.enrollment) || !files.directoryIDs.isEmpty else {
             if replaces { return }
             throw SetupError(
                 "this machine would replace node \(id), \(risk). Start that node, or if its disk is lost, pass --replace"
