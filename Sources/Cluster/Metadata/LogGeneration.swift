@@ -2,13 +2,14 @@ import HashTreeCollections
 import Vocabulary
 
 /// Changes with each event that can advance a topic's log start offsets although no record was deleted: a restore or
-/// a recovery of the cluster, a reset of its bucket, or the end of the topic's tiering.
+/// a recovery of the cluster, a reset of its bucket, the end of the topic's tiering, or the loss of a segment file.
 ///
-/// Within one settled generation, only retention and DeleteRecords advance them, so a mirror may do the same. It is
-/// derived from the metadata, so no client can change it, and DescribeConfigs returns it as `configName`.
+/// It is derived from the metadata, so no client can change it, and DescribeConfigs returns it as `configName`.
 package struct LogGeneration: Equatable, Sendable, CustomStringConvertible {
     package static let configName: String = "mirror.generation"
-    /// Of a topic that has lost no remote records, in a cluster that was never restored or recovered.
+    /// DescribeConfigs returns this as one config for each partition. See `Partition.confirmedStart`.
+    package static let confirmedStartName: String = "mirror.confirmed.start"
+    /// Of a topic that has lost no records, in a cluster that was never restored or recovered.
     package static let initial: LogGeneration = LogGeneration("/")
     private static let unsettledSuffix: String = "/unsettled"
 
@@ -35,16 +36,20 @@ package struct LogGeneration: Equatable, Sendable, CustomStringConvertible {
         description = "\(history)/\(bucket)\(isUnsettled ? Self.unsettledSuffix : "")"
     }
 
-    package var hasLostRemoteRecords: Bool {
+    /// The topic's replicas may then start at different offsets, so a later leader can lack more.
+    package var hasLostRecords: Bool {
         description.split(separator: "/").contains { $0.hasPrefix("lost-") }
     }
+
+    /// The part that a restore or a recovery of the cluster changes.
+    package var history: String { String(description.prefix { $0 != "/" }) }
 
     /// False while the event can still cost records.
     package var isSettled: Bool { !description.hasSuffix(Self.unsettledSuffix) }
 }
 
 extension MetadataVersion {
-    /// The metadata counts how often each topic's remote records were given up.
+    /// The metadata counts how often each topic has lost records.
     package static let lossCounts: MetadataVersion = .packedTails
 }
 

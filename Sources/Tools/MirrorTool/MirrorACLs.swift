@@ -14,6 +14,9 @@ final class MirrorACLs {
     /// The source's ACLs as of the last complete copy.
     private var copied: Set<ACLBinding>?
 
+    /// See `history(of:)`. It was read before `copied`.
+    private var copiedHistory: String?
+
     private static let namedMax: Int = 20
 
     init(_ link: MirrorLink, report: MirrorReport) {
@@ -22,12 +25,17 @@ final class MirrorACLs {
         )
     }
 
-    /// - Parameter keepsRemoved: the source may have lost the ACLs that it lacks, so the target keeps them. A restore may
-    ///   not bring them back, so they then count as the target's own.
+    /// A source that was rebuilt or restored may have lost the ACLs that it lacks. They then count as the target's own.
+    /// - Parameter inventory: its topics show whether that has happened.
     /// - Returns: how many ACLs the target lacked.
     @discardableResult
-    func copy(validateOnly: Bool = false, keepsRemoved: Bool = false) throws -> Int {
-        guard let wanted = try describe(source), wanted != copied ?? [] else { return 0 }
+    func copy(validateOnly: Bool = false, for inventory: MirrorInventory? = nil) throws -> Int {
+        let topics: [String] = inventory?.topics.filter { $0.source != nil }.map(\.name) ?? []
+        let history: String? = try history(of: topics)
+        guard let wanted = try describe(source), wanted != copied ?? [] else {
+            copiedHistory = history
+            return 0
+        }
         guard let current = try describe(target) else {
             throw MirrorError(
                 "the source has ACLs, but the target has no authorizer, so every client could read the copy; "
@@ -48,18 +56,35 @@ final class MirrorACLs {
             try change { try $0.create(bindings) }
         }
         let removed: Set<ACLBinding> = (copied ?? []).subtracting(wanted)
-        if keepsRemoved, !removed.isEmpty {
+        if !removed.isEmpty, let inventory, try isRebuilt(since: inventory, topics) {
             report.warnOnce(
-                "the source has none of the mirrored topics, so the target keeps the ACLs that the source no longer has; compare 'needletail acl list' after the restore"
+                "the source was restored or has none of the mirrored topics, so the target keeps the ACLs that the source no longer has; compare 'needletail acl list' after the restore"
             )
-            copied = wanted
+            (copied, copiedHistory) = (wanted, history)
             return missing.count
         }
         for bindings in removed.sorted().chunks(of: 500) {
             try change { try $0.delete(bindings.map { ACLFilter(exactly: $0) }) }
         }
-        copied = wanted
+        (copied, copiedHistory) = (wanted, history)
         return missing.count
+    }
+
+    /// A request waits out an outage, so the source can be rebuilt between any two.
+    private func isRebuilt(since inventory: MirrorInventory, _ topics: [String]) throws -> Bool {
+        if inventory.isSourceEmpty || topics.isEmpty { return inventory.isSourceEmpty }
+        let view: ClusterView = try source.metadata()
+        return try history(of: topics) != copiedHistory
+            || !inventory.topics.contains { $0.source != nil && view.topics[$0.name]?.id == $0.source?.id }
+    }
+
+    /// Changes with a restore or a recovery of the source. Nil if it has none of these topics.
+    private func history(of topics: [String]) throws -> String? {
+        for names in topics.chunks(of: MirrorCluster.itemsPerRequest) {
+            let found: [String: LogGeneration?] = try SourceReports(source).generations(of: names)
+            if let generation = found.min(by: { $0.key < $1.key }) { return generation.value?.history ?? "" }
+        }
+        return nil
     }
 
     /// Names the differences. A promotion does not copy them: the source's may be revocations that end its use.

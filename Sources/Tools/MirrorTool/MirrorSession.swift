@@ -151,7 +151,7 @@ final class MirrorSession {
         try reporting { try losses.review(&inventory) }
         // After the last promotion the target's ACLs are the operator's. A new topic must not precede its ACLs.
         if inventory.topics.isEmpty || inventory.topics.contains(where: { $0.state != .promoted }) {
-            guard try reporting({ try acls?.copy(keepsRemoved: inventory.isSourceEmpty) ?? 0 }) != nil else {
+            guard try reporting({ try acls?.copy(for: inventory) ?? 0 }) != nil else {
                 copyRecords(of: inventory)
                 return inventory
             }
