@@ -62,6 +62,7 @@ final class ConfigDescription {
         do throws(MetadataError) {
             let all = try describe(resource.type, resource.name) + generation(of: resource)
             result.configs = resource.keys.map { keys in all.filter { keys.contains($0.name) } } ?? (resource.type == ConfigResource.Kind.broker.rawValue ? all.filter(Self.isListed) : all)
+            result.configs += confirmedStarts(of: resource)
         } catch {
             result.errorCode = error.code.rawValue
             result.errorMessage = error.message.isEmpty ? nil : error.message
@@ -76,10 +77,28 @@ final class ConfigDescription {
         else { return [] }
         var described = Described()
         described.name = LogGeneration.configName
-        let hasLostStart: Bool = topology.topic(named: resource.name)?.partitions.contains { $0?.startsAfterLoss == true } ?? false
+        // The mirrors of earlier releases do not read the confirmed starts.
+        let hasLostStart: Bool =
+            resource.keys?.contains(LogGeneration.confirmedStartName) != true
+            && topology.topic(named: resource.name)?.partitions.contains { $0?.startsAfterLoss == true } == true
         described.value = LogGeneration(ofTopic: resource.name, in: view.image, hasLostStart: hasLostStart).description
         (described.readOnly, described.configSource) = (true, ConfigSource.default.rawValue)
         return [described]
+    }
+
+    /// The partition's number is appended to the name. It is 0 for a partition that has no replica here.
+    private func confirmedStarts(of resource: DescribedResource) -> [Described] {
+        guard resource.type == ConfigResource.Kind.topic.rawValue,
+            resource.keys?.contains(LogGeneration.confirmedStartName) == true, let topic = view.image.topic(named: resource.name)
+        else { return [] }
+        let (afterLoss, hosted) = (view.image.remote.lossCounts[topic.id] != nil, topology.topic(id: topic.id))
+        return (0..<topic.partitionCount).map { index in
+            var described = Described()
+            described.name = "\(LogGeneration.confirmedStartName).\(index)"
+            described.value = "\(hosted?.partition(index)?.confirmedStart(afterLoss: afterLoss) ?? 0)"
+            (described.readOnly, described.configSource) = (true, ConfigSource.default.rawValue)
+            return described
+        }
     }
 
     /// Kafka's tools take a listed rate for an active throttle.

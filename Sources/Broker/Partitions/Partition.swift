@@ -42,6 +42,8 @@ package final class Partition: Sendable {
     /// The ends of the first and the last gap that the log was opened with.
     private let firstGapEnd: Atomic<Int64> = Atomic(-1)
     private let lastGapEnd: Atomic<Int64> = Atomic(-1)
+    /// How far retention or DeleteRecords has deleted on this broker. A follower's deletions do not count.
+    private let deletedUpTo: Atomic<Int64> = Atomic(0)
     private let topicTraffic: LazyReference<TrafficCounters> = LazyReference()
     private let shard: LazyReference<ShardStatus> = LazyReference()
 
@@ -96,6 +98,18 @@ package final class Partition: Sendable {
     package var startsAfterLoss: Bool {
         let (first, last) = (firstGapEnd.load(ordering: .relaxed), lastGapEnd.load(ordering: .relaxed))
         return first >= 0 && first <= tier.logStart.value && tier.logStart.value <= last
+    }
+
+    /// Call it before the log start moves.
+    func willDelete(upTo offset: Offset) { deletedUpTo.max(offset.value, ordering: .sequentiallyConsistent) }
+
+    /// The part of the log start that is known to result from deletions, and that a mirror may therefore follow.
+    /// - Parameter afterLoss: the topic has lost records, so this replica or an earlier leader may have started later.
+    package func confirmedStart(afterLoss: Bool) -> Offset {
+        if startsAfterLoss { return 0 }
+        let start: Offset = tier.logStart
+        let deleted: Offset = Offset(deletedUpTo.load(ordering: .sequentiallyConsistent))
+        return afterLoss ? min(start, max(deleted, tier.log?.start ?? 0)) : start
     }
 
     // MARK: - Locks

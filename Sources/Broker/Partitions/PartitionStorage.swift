@@ -114,6 +114,7 @@ package struct PartitionStorage {
             guard start >= 0, start <= highWatermark else {
                 throw .offsetOutOfRange(requested: start, start: log.startOffset, end: highWatermark)
             }
+            partition.willDelete(upTo: start)
             // Otherwise the active segment would keep its space until the next roll.
             if partition.disk.standing == .full { _ = try log.evict(before: start, now: now) }
             return try log.deleteRecords(before: start, now: now)
@@ -144,6 +145,13 @@ package struct PartitionStorage {
             do throws(LogError) { _ = try log.rollIfDue(now: now) } catch {
                 // A roll needs space, and the rest frees some.
                 guard case .disk(let cause) = error, cause.reason == .noSpace else { throw error }
+            }
+            if scope.appliesPolicy,
+                let start = try log.startAfterRetention(
+                    now: scope.time, highWatermark: highWatermark, expiryEnd: scope.expiryEnd),
+                start > log.startOffset
+            {
+                partition.willDelete(upTo: start)
             }
             let deleted = try log.applyRetention(
                 now: scope.time, highWatermark: scope.appliesPolicy ? highWatermark : log.startOffset,

@@ -59,6 +59,7 @@ struct RemoteController {
             // The bucket may have been reset again.
             let isCurrent = try log(key, ledIn: epoch).manifest?.name == manifest
             return isCurrent && image.remote.reupload(of: key) != nil ? [.remote(.reupload(key, nil))] : []
+        case .reportLoss(let key): return image.topics[key.topic] == nil ? [] : image.lossRecords(for: [key])
         case .beginPoint(let nonce): begin(&schedule, nonce: nonce, at: now)
         case .completePhase(let id, let phase, let broker, let part):
             guard schedule.attempt?.id == id, schedule.phase == phase, phase != .writing,

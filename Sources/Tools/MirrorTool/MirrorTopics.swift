@@ -312,8 +312,9 @@ final class MirrorTopics {
             }
         }
         if due.isEmpty { return }
-        let confirmed = try losses.confirmDeletions(in: due.keys.sorted(), inventory)
-        due = due.filter { confirmed.contains($0.key) }
+        let confirmed = try losses.confirmDeletions(due.mapValues(\.offset), inventory)
+        for place in due.keys { due[place]?.offset = confirmed[place] ?? 0 }
+        due = due.filter { $1.offset > trimmed[$1.id]?[$0.partition] ?? 0 }
         if due.isEmpty { return }
         try target.retrying {
             for (leader, places) in try target.byLeader(due.keys.sorted(), target.metadata()) {

@@ -10,91 +10,87 @@ import Vocabulary
 
 /// Tells the records that the source has lost from those that it has deleted. Both only advance its log start offset.
 ///
-/// The target follows a log start only in the `LogGeneration` in which the logs were last compared. In a new one, any
-/// record that only the target has counts as lost, unless it is past its retention time. Kafka reports no generation,
-/// and has no operation that needs one.
+/// The target deletes only up to a partition's *confirmed* offset. That is the one which the source's leader reports, if
+/// the topic is still in the `LogGeneration` in which the logs were last compared, and otherwise 0. A record between
+/// that offset and the source's log start counts as lost, unless it is past its retention time.
 final class SourceLossCheck {
     typealias Topic = MirrorInventory.Topic
 
     private let source: MirrorCluster
     private let target: MirrorCluster
+    private let reports: SourceReports
     private let store: MirrorFaultStore
-    /// As of the last comparison, by target topic. When tiering ends, each replica keeps only its own local records, so
-    /// a later leader can lack more.
-    private var leaders: [TopicID: [LeaderEpoch]] = [:]
 
     init(_ link: MirrorLink, store: MirrorFaultStore) {
         (source, target, self.store) = (
             MirrorCluster(link: link, side: .source), MirrorCluster(link: link, side: .target), store
         )
+        reports = SourceReports(source)
     }
 
-    /// Compares the topics whose generation has changed, and updates their faults. Stores nothing yet.
+    /// Compares the topics that may have lost records, and updates their faults. Stores nothing yet.
     func review(_ inventory: inout MirrorInventory) throws {
         defer { inventory.updateFaults(from: store) }
         let topics = inventory.topics.filter { $0.mirrored != nil }
-        var current: [String: LogGeneration?] = [:]
-        for names in topics.map(\.name).chunks(of: MirrorCluster.itemsPerRequest) {
-            current.merge(Self.generations(in: try source.call(Self.request(names), versions: 1...4))) { $1 }
+        let current: [String: LogGeneration?] = try reports.generations(of: topics.map(\.name))
+        let doubted = topics.filter { topic in
+            let generation: LogGeneration? = current[topic.name] ?? nil
+            return topic.has(.lostStart) || generation?.hasLostRecords == true
+                || !isCompared(topic, in: generation)
         }
-        let ids: Set<TopicID> = Set(topics.compactMap(\.target?.id))
-        leaders = leaders.filter { ids.contains($0.key) }
-        let changed = topics.filter {
-            $0.has(.lostStart) || !isChecked(current[$0.name] ?? nil, of: $0, at: $0.source)
-        }
-        if !changed.isEmpty { try compare(changed) }
+        if !doubted.isEmpty { try compare(doubted) }
         try TargetStartCheck(source.link, store: store).run(on: topics)
     }
 
-    /// The partitions whose log start offsets, as fetched before this call, result from deletions.
-    func confirmDeletions(in places: [TopicPartition], _ inventory: MirrorInventory) throws -> Set<
-        TopicPartition
-    > {
-        if Canary.mirrorsLosses.isChosen { return Set(places) }
+    /// - Parameter starts: log start offsets that were fetched before this call.
+    /// - Returns: how far they result from deletions. Omits the partitions without a leader.
+    func confirmDeletions(_ starts: [TopicPartition: Int64], _ inventory: MirrorInventory) throws
+        -> [TopicPartition: Int64]
+    {
+        if Canary.mirrorsLosses.isChosen { return starts }
         let topics = Dictionary(uniqueKeysWithValues: inventory.topics.map { ($0.name, $0) })
-        let generations = try generationsAtLeaders(of: places)
-        let view = try source.metadata()
-        let confirmed = generations.filter { place, generation in
-            topics[place.topic].map {
-                !$0.has(.lostStart) && isChecked(generation, of: $0, at: view.topics[place.topic])
-            } ?? false
+        var confirmed: [TopicPartition: Int64] = [:]
+        for (place, report) in try reports.fromLeaders(of: starts.keys.sorted()) {
+            guard let topic = topics[place.topic], !topic.has(.lostStart) else { continue }
+            confirmed[place] = min(starts[place] ?? 0, confirmedOffset(report, of: topic))
         }
-        // Only its leader knows that a log has lost segment files.
-        let doubted = Set(generations.keys.filter { confirmed[$0] == nil }.map(\.topic))
-        let unchecked = inventory.topics.filter { doubted.contains($0.name) && !$0.has(.lostStart) }
-        if !unchecked.isEmpty { try compare(unchecked) }
-        return Set(confirmed.keys)
+        // Only its leader knows that a log has just lost segment files.
+        let doubted = Set(confirmed.filter { $1 < starts[$0] ?? 0 }.map(\.key.topic))
+        if !doubted.isEmpty { try compare(inventory.topics.filter { doubted.contains($0.name) }) }
+        return confirmed
     }
 
-    private func isChecked(_ generation: LogGeneration?, of topic: Topic, at view: ClusterView.Topic?) -> Bool
-    {
+    private func isCompared(_ topic: Topic, in generation: LogGeneration?) -> Bool {
         guard !Canary.mirrorsLosses.isChosen, let generation, let id = topic.target?.id else { return true }
-        guard generation == store.generation(of: id) else { return false }
-        // `topic disable-tiering` loses nothing, and removes the second config. Retention by size would pass for a loss.
-        let configs = ["remote.storage.enable", "remote.log.delete.on.disable", "retention.bytes"].map {
-            topic.sourceConfigs[$0]?.value
-        }
-        guard generation.hasLostRemoteRecords, configs == ["false", "true", "-1"] else { return true }
-        let current: [LeaderEpoch] = view?.partitions.map(\.leaderEpoch) ?? []
-        leaders[id] = leaders[id] ?? current
-        return leaders[id] == current
+        return generation == store.generation(of: id)
+    }
+
+    private func confirmedOffset(_ report: SourceReports.Report, of topic: Topic) -> Int64 {
+        guard isCompared(topic, in: report.generation) else { return 0 }
+        if report.generation?.hasLostRecords == true, let offset = report.confirmedStart { return offset }
+        // The source may have forgotten a loss that the target has stored.
+        return topic.has(.lostStart) ? 0 : report.confirmedStart ?? .max
     }
 
     // MARK: - Comparing the logs
 
     private func compare(_ topics: [Topic]) throws {
-        // The offsets are read after the generation, so they show whatever it has lost.
-        let generations = try generationsAtLeaders(of: topics.flatMap { $0.places(in: $0.target) })
-        let (sourceView, targetView) = try (source.metadata(), target.metadata())
-        let available = generations.keys.filter { targetView[$0]?.leader ?? .none != .none }.sorted()
+        // The offsets show whatever the earlier generation has lost, and the later report confirms their deletions.
+        let before = try reports.fromLeaders(of: topics.flatMap { $0.places(in: $0.target) })
+        let targetView = try target.metadata()
+        let available = before.keys.filter { targetView[$0]?.leader ?? .none != .none }.sorted()
         let atTarget = try target.bounds(of: available)
         let atSource = try source.bounds(of: available)
+        let after = try reports.fromLeaders(of: available)
         for topic in topics {
             let (places, mirrored) = (topic.places(in: topic.target), topic.mirrored!)
             var lost: [Int32] = []
             for place in places {
-                guard let own = atTarget[place], let other = atSource[place] else { continue }
-                if try hasUnexpiredRecords(place, own.clamped(to: 0..<other.lowerBound), of: topic) {
+                guard let own = atTarget[place], let other = atSource[place], let report = after[place] else {
+                    continue
+                }
+                let confirmed: Int64 = min(confirmedOffset(report, of: topic), other.lowerBound)
+                if try hasUnexpiredRecords(place, own.clamped(to: confirmed..<other.lowerBound), of: topic) {
                     lost.append(place.partition)
                 }
                 if other.upperBound < own.upperBound {
@@ -103,14 +99,15 @@ final class SourceLossCheck {
                         in: mirrored.targetID)
                 }
             }
-            let isComplete = places.allSatisfy { atTarget[$0] != nil }
+            let isComplete = places.allSatisfy { after[$0] != nil }
             if isComplete || !lost.isEmpty { store.set(.lostStart, partitions: lost, of: mirrored) }
-            guard isComplete, lost.isEmpty, let generation = generations[places[0]] ?? nil,
+            guard isComplete, lost.isEmpty, let generation = before[places[0]]?.generation,
                 generation.isSettled,
-                places.allSatisfy({ generations[$0] == generation })
+                places.allSatisfy({
+                    before[$0]?.generation == generation && after[$0]?.generation == generation
+                })
             else { continue }
             store.accept(generation, of: mirrored.targetID)
-            leaders[mirrored.targetID] = sourceView.topics[topic.name]?.partitions.map(\.leaderEpoch)
         }
     }
 
@@ -153,41 +150,5 @@ final class SourceLossCheck {
             }
         }
         return found
-    }
-
-    // MARK: - Generations
-
-    /// Another broker may not know yet of an event that the leader has applied. Omits partitions without a leader.
-    private func generationsAtLeaders(of places: [TopicPartition]) throws -> [TopicPartition: LogGeneration?]
-    {
-        try source.retrying {
-            let view = try source.metadata()
-            var found: [TopicPartition: LogGeneration?] = [:]
-            for (leader, led) in try source.byLeader(
-                places.filter { view[$0]?.leader ?? .none != .none }, view)
-            {
-                var byTopic: [String: LogGeneration?] = [:]
-                for names in Set(led.map(\.topic)).sorted().chunks(of: MirrorCluster.itemsPerRequest) {
-                    let response = try source.connection.call(
-                        Self.request(names), to: .broker(leader), versionMin: 1, versionMax: 4)
-                    byTopic.merge(Self.generations(in: response)) { $1 }
-                }
-                for place in led { found[place] = byTopic[place.topic] }
-            }
-            return found
-        }
-    }
-
-    private static func request(_ topics: [String]) -> DescribeConfigsRequest {
-        AdminRequests.describeTopicConfigs(topics, keys: [LogGeneration.configName])
-    }
-
-    /// Omits the topics with an error. The value is nil if the broker reports no generation.
-    private static func generations(in response: DescribeConfigsResponse) -> [String: LogGeneration?] {
-        let pairs = response.results.filter { $0.errorCode == 0 }.map { result in
-            let value = result.configs.first { $0.name == LogGeneration.configName }?.value
-            return (result.resourceName, value.map { LogGeneration($0) })
-        }
-        return Dictionary(pairs) { $1 }
     }
 }

@@ -192,6 +192,15 @@ struct RemoteControllerTests {
         #expect(seen[0] == .initial && seen[1] == seen[2] && Set(seen.map(\.description)).count == 3)
     }
 
+    @Test func `a lost segment file changes the log generation of its topic alone`() throws {
+        var cluster = try Cluster.tiered(level: .lossCounts)
+        for name in ["t", "other"] { try cluster.create(NewTopic(name: name, assignments: [(0, [1])])) }
+        let command = MetadataCommand.remote(.reportLoss(try cluster.key("t")))
+        try cluster.run(MetadataCommand(decoding: command.encode()))
+        #expect(LogGeneration(ofTopic: "t", in: cluster.image).hasLostRecords)
+        #expect(LogGeneration(ofTopic: "other", in: cluster.image) == .initial)
+    }
+
     @Test(arguments: [MetadataVersion.reuploads, .lossCounts])
     func `a reset and a restore change a topic's log generation, and a trim does not`(level: MetadataVersion)
         throws

@@ -13,7 +13,16 @@ from Support.broker import eventually, needletail
 from Support.clients.librdkafka import Producer
 from Support.clients.registry import send
 from Support.features.backups import GIVE_UP_BUCKET
-from Support.features.mirroring import AUTHORIZED, RunningMirror, bounds, mirror, rows, transactional_producer
+from Support.features.mirroring import (
+    AUTHORIZED,
+    RunningMirror,
+    bounds,
+    mirror,
+    rebuild,
+    rows,
+    status,
+    transactional_producer,
+)
 from Support.features.tiering import LATEST, TIERED, numbered, offset, properties, wait_evicted, wait_restore_point
 from Support.releases.stored_data import ARCHIVES
 
@@ -31,22 +40,6 @@ def bucket(tmp_path):
 def pair(new_cluster, bucket):
     """A source with tiered storage, and its standby."""
     return new_cluster(1, properties(f"file://{bucket}")).start(), new_cluster(1).start()
-
-
-def status(standby):
-    """By topic, without the source."""
-    return {row["topic"]: row for row in map(json.loads, standby.tool("mirror", "status", "--json").splitlines())}
-
-
-def rebuild(cluster):
-    """Replaces the disks. The cluster id and the addresses stay."""
-    cluster.crash()
-    (server,) = cluster.servers
-    (name,) = re.findall(r"cluster\.id=(\S+)", Path(server.log_dirs[0], "meta.properties").read_text())
-    shutil.rmtree(server.log_dirs[0])
-    done = needletail("format", server.write_properties(), f"--cluster-id={name}")
-    assert done.returncode == 0, done.stderr
-    cluster.start()
 
 
 def trim(cluster, topic, before):

@@ -1,13 +1,15 @@
 """Runs `needletail mirror` between two clusters, and compares what they hold."""
 
 import json
+import re
+import shutil
 import subprocess
 from pathlib import Path
 from typing import Any, Self
 
 from confluent_kafka import TopicPartition
 
-from Support.broker import binary, eventually
+from Support.broker import binary, eventually, needletail
 from Support.clients.librdkafka import Consumer, Producer
 from Support.cluster import Cluster, with_retries
 from Support.servers.secured import AUTHORIZER
@@ -44,6 +46,22 @@ def source_option(source: Cluster) -> list[str]:
 def mirror(source: Cluster, target: Cluster, *words: object, code: int | None = 0) -> str:
     """Runs a mirror command to its end."""
     return target.tool("mirror", *words, *source_option(source), code=code)
+
+
+def status(standby: Cluster) -> dict[str, Any]:
+    """By topic, without the source."""
+    return {row["topic"]: row for row in map(json.loads, standby.tool("mirror", "status", "--json").splitlines())}
+
+
+def rebuild(cluster: Cluster) -> None:
+    """Replaces the disks. The cluster id and the addresses stay."""
+    cluster.crash()
+    (server,) = cluster.servers
+    (name,) = re.findall(r"cluster\.id=(\S+)", Path(server.log_dirs[0], "meta.properties").read_text())
+    shutil.rmtree(server.log_dirs[0])
+    done = needletail("format", str(server.write_properties()), f"--cluster-id={name}")
+    assert done.returncode == 0, done.stderr
+    cluster.start()
 
 
 def is_promotion(api: int, frame: bytes) -> bool:

@@ -30,6 +30,8 @@ package enum RemoteCommand: Sendable {
     /// The leader lacks records that a `Reupload` needs.
     case electHolder(TopicIDPartition, LeaderEpoch)
     case finishReupload(TopicIDPartition, LeaderEpoch, manifest: ObjectName?)
+    /// A sole replica continues without a segment file. See `LogGeneration`.
+    case reportLoss(TopicIDPartition)
 
     private enum Kind: UInt64 {
         case commit = 1, trim, beginPoint, completePhase, failPoint, finishPoint, collected, restore,
@@ -51,6 +53,8 @@ package enum RemoteCommand: Sendable {
             key.encode(to: &out)
             out.put(zigzag: epoch.value)
             out.put(zigzag: start.value)
+        // A controller of an earlier release ignores this trim, but would close the connection at an unknown kind.
+        case .reportLoss(let key): Self.trim(key, .unknown, start: -1).encode(to: &out)
         case .expire(let key, let epoch, let start):
             out.put(type: Kind.expire)
             key.encode(to: &out)
@@ -120,9 +124,9 @@ package enum RemoteCommand: Sendable {
                 TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()),
                 previous: input.optional(ObjectName.init(from:)), RemoteLogState(from: &input))
         case .trim:
-            self = try .trim(
-                TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()), start: Offset(input.zigzag64())
-            )
+            let (key, epoch) = try (TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()))
+            let start = Offset(try input.zigzag64())
+            self = start == -1 ? .reportLoss(key) : .trim(key, epoch, start: start)
         case .expire:
             self = try .expire(
                 TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()), start: Offset(input.zigzag64())

@@ -9,7 +9,7 @@ package final class RemoteImage: Equatable, Sendable {
     package let sources: [RemoteSource]
     /// By series. The packs up to this metadata offset may hold deleted records, so every tail in them must be merged.
     package let erasedPacks: [Int64: Int64]
-    /// How often a topic's remote records were given up. See `LogGeneration`.
+    /// How often a topic has lost remote records or segment files. See `LogGeneration`.
     package let lossCounts: [TopicID: Int64]
 
     init(
