@@ -32,7 +32,7 @@ struct TargetStartCheck {
         }
     }
 
-    /// Expired records do not count, because each cluster deletes them at its own segment boundaries.
+    /// Records beyond the retention time or size do not count, because each cluster deletes them at its own segment boundaries.
     func lackingRecords(
         of topics: [MirrorInventory.Topic], source atSource: [TopicPartition: Int64],
         target atTarget: [TopicPartition: Int64]
@@ -50,9 +50,25 @@ struct TargetStartCheck {
                 }
                 short = short.filter { (0..<atTarget[$0, default: 0]).contains(unexpired[$0] ?? 0) }
             }
+            if !short.isEmpty,
+                let limit = topic.sourceConfigs["retention.bytes"].flatMap({ Int64($0.value) }), limit >= 0
+            {
+                let sizes: [TopicPartition: Int64] = try targetSizes(of: short)
+                short = short.filter { sizes[$0] ?? -1 < limit }
+            }
             found.formUnion(short)
         }
         return found
+    }
+
+    private func targetSizes(of places: [TopicPartition]) throws -> [TopicPartition: Int64] {
+        try target.retrying {
+            try target.byLeader(places, target.metadata()).reduce(into: [:]) { sizes, entry in
+                let response = try target.connection.call(
+                    AdminRequests.describeLogDirs(of: entry.1), to: .broker(entry.0))
+                for (place, replica) in response.replicas { sizes[place] = replica.partitionSize }
+            }
+        }
     }
 
     /// Omits the partitions without a leader.
