@@ -30,11 +30,15 @@ final class MirrorPositions {
     /// By partition, the lowest position on the target that is being held back.
     private var heldAt: [TopicPartition: Int64] = [:]
 
-    /// The last `copy` has failed, or could not list the groups of a missing coordinator. They may still need their input.
-    private(set) var mayLackGroups: Bool = false
+    /// Since then every `copy` has failed, or could not list the groups of a missing coordinator.
+    private var incompleteSince: Instant?
     /// The topics that a promotion excludes remain a standby, unlike those that a mirror excludes.
     private let waitsForExcluded: Bool
 
+    /// Some groups were not copied lately, and may still need their input.
+    var mayLackGroups: Bool {
+        incompleteSince.map { link.now < $0.adding(milliseconds: Self.deletionDelayMaxMs) } ?? false
+    }
     var waitsOnlyForOthers: Bool { !barrier.awaited.isEmpty && barrier.awaited.allSatisfy(others.contains) }
 
     init(
@@ -85,7 +89,7 @@ final class MirrorPositions {
     func copy(upTo ends: [TopicPartition: Int64], isFinal: Bool) throws -> (
         groups: [MirrorGroups.Group], queues: [MirrorQueues.Queue]
     ) {
-        mayLackGroups = true
+        incompleteSince = incompleteSince ?? link.now
         let (released, lackedCoordinator) = (
             barrier.released ?? [:], try MirrorGroups.lacksCoordinator(source)
         )
@@ -93,7 +97,7 @@ final class MirrorPositions {
             groups: try groups.copy(upTo: ends, released: released, isFinal: isFinal),
             queues: try queues.copy(upTo: ends, released: released)
         )
-        mayLackGroups = try lackedCoordinator || MirrorGroups.lacksCoordinator(source)
+        if try !lackedCoordinator && !MirrorGroups.lacksCoordinator(source) { incompleteSince = nil }
         heldAt = (copied.groups.map(\.heldAt) + copied.queues.map(\.heldAt)).reduce(into: [:]) {
             $0.merge($1, uniquingKeysWith: min)
         }
