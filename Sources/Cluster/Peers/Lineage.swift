@@ -16,6 +16,9 @@ package struct Lineage {
         case forked
     }
 
+    /// A hello is limited in size.
+    private static let firstNodeDirectoriesMax: Int = 16
+
     private(set) var details = PeerHello.Details()
     /// Every broker of the cluster understands details.
     private(set) var isFinalized: Bool
@@ -49,6 +52,13 @@ package struct Lineage {
             }
         }
         for key in raft.voters.keys { details.storageEpochs[key.directory] = epochs[key.directory] }
+        // For `PeerLinks.hasForked`, also after the first node has lost its vote or its disk.
+        guard let first = image.nodes.enrollment.nodes.keys.min() else { return }
+        for directory in ((image.node(first)?.directories ?? []) + (image.balancer.retired[first] ?? []))
+            .prefix(Self.firstNodeDirectoriesMax)
+        {
+            details.storageEpochs[directory] = epochs[directory]
+        }
     }
 
     func conflict(with peer: PeerHello.Details) -> Conflict? {

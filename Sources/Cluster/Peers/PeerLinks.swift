@@ -50,6 +50,8 @@ package final class PeerLinks {
     private var refusedHellos = RepeatedLine()
     /// Where the voters listen, as the replica said that greeted us last: our log may not say, or name voters that are none any more.
     private var toldVoters: [PeerAddress] = []
+    /// The oldest enrolled node. An early image of it is a sole voter, and stops only when it sees another history.
+    private var firstNode: (id: BrokerID, address: PeerAddress)?
     /// Replicas for which there is more than there was room for on the way.
     private var awaitingRoom: Set<ReplicaKey> = []
 
@@ -73,6 +75,7 @@ package final class PeerLinks {
 
     /// Sets what is dialed: the other voters; as long as none is known, those of the configuration; and as long as no leader is known,
     /// those that others told of and those of the configuration too, since all voters may have moved.
+    /// A leader also dials `firstNode`.
     @_optimize(none)
     package func aim(at set: VoterSet, leader: ReplicaKey?) {
         for (id, links) in linksByNode { for link in links { link.connection.isPeerVoter = set.voter(id) != nil } }
@@ -84,6 +87,7 @@ package final class PeerLinks {
             targets += toldVoters.filter { !targets.contains($0) && !here.contains($0) }
             if !Canary.ignoresNewAddresses.isChosen { targets += places.filter { !targets.contains($0) } }
         }
+        if leader == me, let firstNode, firstNode.id != me.id, set.voter(firstNode.id) == nil { targets.append(firstNode.address) }
         dialing.setTargets(targets, now: turn.now.instant) { address in
             all.first { $0.dialed == address }?.connection.id
         }
@@ -172,8 +176,11 @@ package final class PeerLinks {
     }
 
     /// Closes the connections of the nodes whose enrollment has ended.
-    package func closeRemoved(in image: ClusterImage, leader: BrokerID?) {
-        for link in all where !link.connection.isClosing { if let id = link.key?.id { _ = isEnrolled(link, as: id, leader: leader, image) } }
+    package func applyEnrollment(in image: ClusterImage, voters: VoterSet, leader: ReplicaKey?) {
+        for link in all where !link.connection.isClosing { if let id = link.key?.id { _ = isEnrolled(link, as: id, leader: leader?.id, image) } }
+        guard let (id, node) = image.nodes.enrollment.nodes.min(by: { $0.key < $1.key }) else { return }
+        firstNode = (id, PeerAddress(host: node.host, port: node.port))
+        aim(at: voters, leader: leader)
     }
 
     /// An unknown node at a dialed address may also be a replaced one. So only a node without a leader listens to it.

@@ -328,7 +328,7 @@ package final class QuorumMember {
         questions.giveUpUnderWay()
         tell(.leader(replica.leader?.id ?? .none))
         links.aim(at: replica.voters, leader: replica.leader)
-        if config.security[config.security.controllerListener].admitsOnlyNodes { links.closeRemoved(in: securityImage, leader: replica.leader?.id) }
+        if config.security[config.security.controllerListener].admitsOnlyNodes { links.applyEnrollment(in: securityImage, voters: replica.voters, leader: replica.leader) }
         leaderInReach()
     }
 
@@ -367,7 +367,7 @@ package final class QuorumMember {
         if !facts.isEmpty {
             state.metadata.committed(upTo: Offset(state.applied.value - 1))
             tell(.committed(state.metadata.committed, facts, state.applied))
-            if facts.contains(where: { if case .nodes(.enrollment(.node)) = $0 { true } else { false } }) { links.closeRemoved(in: securityImage, leader: replica.leader?.id) }
+            if facts.contains(where: { if case .nodes(.enrollment(.node)) = $0 { true } else { false } }) { links.applyEnrollment(in: securityImage, voters: replica.voters, leader: replica.leader) }
         }
         if leadership.controller?.activateIfReady() == true { leaderInReach() }
         stateMoved()
@@ -396,7 +396,7 @@ package final class QuorumMember {
         // What its clients watched may have changed unseen: they come back and say what they saw last.
         forClients.append(.dropAll("this broker installed a snapshot from the leader"))
         tell(.replaced(state.metadata.committed))
-        links.closeRemoved(in: securityImage, leader: replica.leader?.id)
+        links.applyEnrollment(in: securityImage, voters: replica.voters, leader: replica.leader)
         stateMoved()
     }
 
