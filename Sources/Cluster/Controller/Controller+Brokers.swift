@@ -27,6 +27,7 @@ extension Controller {
         }
         try checkDirectories(of: new)
         try checkFeatures(of: new)
+        try NodeRetirement(image: image).checkReturn(of: new)
         let unlisted = image.node(new.id).map { NodeRetirement(image: image).noteDirectories(of: $0, except: new.directories) } ?? []
         if new.isControllerOnly {
             let decision = try registerController(new)

@@ -45,6 +45,23 @@ struct NodeRetirement {
         return [image.balancer.record { $0.retired[node.id] = (known + new).sorted() }]
     }
 
+    /// A replaced machine that is not locked out could be elected with its old logs, while its successor is stopped.
+    func checkReturn(of new: NewBroker) throws(MetadataError) {
+        guard image.nodes.enrollment.isActive, let successor = image.brokers[new.id],
+            let retired = image.balancer.retired[new.id], new.directories.contains(where: retired.contains),
+            !new.directories.contains(where: successor.directories.contains)
+        else { return }
+        let disks: [UUID128] = successor.directories.filter { $0 != ReplicaDirectory.lost }
+        let count: Int = image.partitions.values.count {
+            $0.leader == .none && $0.directory(on: new.id).map(disks.contains) == true
+        }
+        guard count > 0 else { return }
+        throw MetadataError(
+            .invalidRegistration,
+            "Node \(new.id) has run on another disk since, which may have the only current copy of \(count) partitions. Start that machine, or to give up what only it has, run 'needletail cluster join --replace --discard-successor'."
+        )
+    }
+
     /// The caller has checked that the node has no vote.
     func forget(_ id: BrokerID) -> [MetadataRecord] {
         guard let directories = image.balancer.retired[id], image.node(id) == nil,

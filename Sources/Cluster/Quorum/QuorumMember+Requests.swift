@@ -33,7 +33,9 @@ extension QuorumMember {
             requests.transfers.begin(id, from: replica.leader?.id, to: target)
             questions.ask(.quorum(.transferLeadership(to: target)), for: .admin(id: id))
         case .admin(let id, .snapshot): wishSnapshot(id)
-        case .admin(let id, .enrollment(let command)): submit(command, id)
+        case .admin(let id, .enrollment(let command)): submit(.nodes(.enrollment(command)), forAdmin: id)
+        case .admin(let id, .discardDirectories(let broker, let epoch, let directories)):
+            submit(.failDirectories(broker, epoch: epoch, directories: directories), forAdmin: id)
         case .diskFailed(let why): replica.fail(why)
         }
         settle()
@@ -58,7 +60,7 @@ extension QuorumMember {
         questions.ask(.metadata(command), for: .control(id: id, bytes: bytes))
     }
 
-    private func submit(_ command: EnrollmentCommand, _ id: UInt64) {
+    private func submit(_ command: MetadataCommand, forAdmin id: UInt64) {
         let asker = Asker.callback { [unowned self] outcome in
             switch outcome {
             case .metadata(.success): tell(.adminEnded(id: id, .success("")))
@@ -66,7 +68,7 @@ extension QuorumMember {
             default: tell(.adminEnded(id: id, .failure(AdminRefusal(QuorumNews.noLeader.message))))
             }
         }
-        questions.ask(.metadata(.nodes(.enrollment(command))), for: asker)
+        questions.ask(.metadata(command), for: asker)
     }
 
     func commandEnded(_ id: UInt64, bytes: Int, _ outcome: PeerAnswer.Outcome) {

@@ -122,9 +122,13 @@ extension Broker {
 
     /// Blocks until the command is committed.
     func submit(_ command: EnrollmentCommand, via post: (Mail) -> Void) throws(AdminRefusal) {
+        try submit(.enrollment(command), via: post)
+    }
+
+    func submit(_ request: QuorumAdmin, via post: (Mail) -> Void) throws(AdminRefusal) {
         let result = Monitor<AdminDesk.Outcome?>(nil)
         post(
-            admin.ask(.enrollment(command)) { outcome in
+            admin.ask(request) { outcome in
                 result.withLock { $0 = outcome }
                 result.wakeAll()
             })

@@ -45,9 +45,10 @@ struct JoinClient {
         client = Self.makeClient(trusting: authority)
     }
 
-    func post(_ route: String, _ body: JSON) throws -> JSON {
+    /// - Parameter isSlow: the node opens connections before it responds.
+    func post(_ route: String, _ body: JSON, isSlow: Bool = false) throws -> JSON {
         let body: JSON = body.adding(["tokenId": .string(token.id), "secret": .string(token.secret)])
-        return try Self.send("POST", route, body, to: server, with: client, waits: waits).response
+        return try Self.send("POST", route, body, to: server, with: client, waits: waits || isSlow).response
     }
 
     private static func makeClient(trusting authority: String?) -> HTTPClient {

@@ -18,6 +18,7 @@ import Vocabulary
 /// | --- | --- | --- |
 /// | `GET ca` | no | The trusted certificates, among which the client finds the one that its token pins. |
 /// | `POST check` | yes | What `enroll` would do, and the addresses that the new node must reach. |
+/// | `POST probe` | yes | Connects back to the new node. |
 /// | `POST enroll` | yes | Connects back to the new node, and then enrolls it. |
 package final class JoinRoutes: Sendable {
     private typealias Answer = HTTPServer.Answer
@@ -47,7 +48,9 @@ package final class JoinRoutes: Sendable {
 
     private func handle(_ request: HTTPServer.Request, _ respond: @escaping @Sendable (Answer?) -> Void) {
         let route: String = "\(request.method) \(request.path.dropFirst(ConsoleHost.joinPrefix.count))"
-        guard ["GET ca", "POST check", "POST enroll"].contains(route) else { return respond(nil) }
+        guard ["GET ca", "POST check", "POST probe", "POST enroll"].contains(route) else {
+            return respond(nil)
+        }
         guard request.isTLS else {
             return respond(.error(403, "TLS_REQUIRED", "Joining needs TLS on http.listener."))
         }
@@ -64,7 +67,17 @@ package final class JoinRoutes: Sendable {
             return respond(.error(503, "BUSY", "Too many nodes are joining at once."))
         }
         HostThread("join") { [self] in
-            respond(Self.reportingErrors { try admit(body, request, isCheck: route == "POST check") })
+            respond(
+                Self.reportingErrors {
+                    guard route == "POST probe" else {
+                        return try admit(body, request, isCheck: route == "POST check")
+                    }
+                    host.audit.log(
+                        .change, "Accepted a join token for a check.", nil, request,
+                        [("token.id", Self.token(in: body).id)])
+                    try probe(body)
+                    return [:]
+                })
             workerCount.subtract(1, ordering: .relaxed)
         }.detach()
     }
@@ -154,6 +167,9 @@ package final class JoinRoutes: Sendable {
                 .enroll(node, tokenID: token.id, secretHash: token.hash, former: former),
                 via: host.reactor.post)
             id = try awaitID(of: node)
+            if let kept = body["discardsDirectoriesExcept"]?.items, !kept.isEmpty {
+                try discardDirectories(of: id, except: kept.compactMap(\.string))
+            }
             host.audit.log(
                 .change, "Enrolled a node.", nil, request, fields + [("node.id", "\(id)")], isLimited: false)
             return try describe(id, node).adding(["authorityKey": .of(key)])
@@ -163,6 +179,14 @@ package final class JoinRoutes: Sendable {
             host.audit.log(.denial, "Refused to enroll a node.", nil, request, fields + [("reason", reason)])
             throw error
         }
+    }
+
+    /// Otherwise `NodeRetirement.checkReturn` would keep waiting for the successor.
+    private func discardDirectories(of id: BrokerID, except kept: [String]) throws {
+        guard let successor = image.brokers[id], successor.isFenced else { return }
+        let others: [UUID128] = successor.directories.filter { !kept.contains("\($0)") }
+        try host.broker.submit(
+            .discardDirectories(id, epoch: successor.epoch, others), via: host.reactor.post)
     }
 
     private func authorityKey() throws -> String {

@@ -54,6 +54,7 @@ package struct JoiningNode {
             "others": .strings(others.compactMap { $0?.address }),
             "needsAuthorityKey": .bool(key != nil),
             "formerId": .of(replaces && files.isConfigured ? files.settings.nodeID : nil),
+            "discardsDirectoriesExcept": .strings(discardsSuccessor ? files.directoryIDs : []),
         ]
         var (record, isReplacement) = (stored ?? .null, false)
         if stored?["subject"]?.string == subject, !replaces || !isLockedOut(request) {
@@ -100,8 +101,16 @@ package struct JoiningNode {
 
     /// False if the cluster cannot be asked.
     private func isLockedOut(_ request: JSON) -> Bool {
-        (try? JoinClient(to: server, token: token, waits: false).post("check", request))?["isEnrolled"]?
-            .isTrue == false
+        guard let plan = try? JoinClient(to: server, token: token, waits: false).post("check", request) else {
+            return false
+        }
+        // A successor can have the same subject.
+        return plan["isEnrolled"]?.isTrue == false || !files.directoryIDs.isEmpty && hasSuccessor(plan)
+    }
+
+    private func hasSuccessor(_ plan: JSON) -> Bool {
+        let registered: [String] = plan["directories"]?.items.compactMap(\.string) ?? []
+        return !registered.isEmpty && !registered.contains(where: files.directoryIDs.contains)
     }
 
     /// The command also starts the node, so it must work with an expired token, and while the cluster is down.
@@ -154,10 +163,27 @@ package struct JoiningNode {
             }
         }
         let response: JSON = try AddressCheck.holdingPorts(of: files.settings) {
-            try client.post("enroll", request.adding(["nonce": .string($0)]))
+            let request: JSON = request.adding(["nonce": .string($0)])
+            try requireReachable(from: plan["peers"]?.items ?? [], request)
+            return try client.post("enroll", request)
         }
         try requireSameNode(as: response, stored: stored)
         return response
+    }
+
+    /// The metadata has no HTTP addresses, so this skips a node whose HTTP port is not that of `server`.
+    private func requireReachable(from peers: [JSON], _ request: JSON) throws {
+        let hosts: [String] = peers.filter { $0["isRunning"]?.isTrue == true }.compactMap {
+            Listener("PEER://\($0["controller"]?.string ?? "")")?.host
+        }
+        for host in Set(hosts).subtracting([server.host]).sorted() {
+            let peer = Listener(name: server.name, host: host, port: server.port)
+            do {
+                _ = try JoinClient(to: peer, token: token, waits: false).post("probe", request, isSlow: true)
+            } catch {
+                if let refusal = error as? JoinClient.Refusal, refusal.status == 409 { throw refusal }
+            }
+        }
     }
 
     /// The disk on which the id last ran may have records that no other has.
@@ -173,12 +199,7 @@ package struct JoiningNode {
                 "this machine would replace node \(id), \(risk). Start that node, or if its disk is lost, pass --replace"
             )
         }
-        let (registered, own): ([String], [String]) = (
-            plan["directories"]?.items.compactMap(\.string) ?? [], files.directoryIDs
-        )
-        guard !registered.isEmpty, !registered.contains(where: own.contains), !discardsSuccessor else {
-            return
-        }
+        guard hasSuccessor(plan), !discardsSuccessor else { return }
         throw SetupError(
             "node \(id) has run on another disk since, \(risk). Start that machine, or to give up what only it has, pass --discard-successor"
         )

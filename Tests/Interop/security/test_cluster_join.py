@@ -521,3 +521,55 @@ def test_a_stale_node_follows_a_leader_that_it_knew_as_removed(first, machine):
     first.tool("cluster", "transfer-leadership", "--to", 4)
     stale.start()
     assert "created" in stale.tool("topic", "create", "t") and second.is_alive()
+
+
+def test_a_replaced_machine_with_its_successors_subject_waits_for_the_successor(machine, tmp_path):
+    old, two, three, successor = (machine() for _ in range(4))
+    successor.port, successor.http_port = old.port, old.http_port
+    old.tool("certificate", "ca", "--directory", tmp_path / "tls")
+    stores = [("--keystore", tmp_path / f"tls/{name}.keystore.pem") for name in "abc"]
+    for name in "abc":
+        old.tool("certificate", "broker", name, "--host", old.host, "--directory", tmp_path / "tls")
+    old.run(*old.init_command(*stores[0], "--ca", tmp_path / "tls/ca.pem"))
+    token = shutil.copy(old.token, two.directory)
+    join(two, old, token, *stores[1])
+    join(three, old, token, *stores[2])
+    eventually(lambda: two.voters() == [1, 2, 3], 60)
+    two.tool("topic", "create", "t", "-p", 1, "-r", 1)
+    two.tool("topic", "reassign", "t", "--replicas", "1,2")
+    two.tool("topic", "alter", "t", "--config", "min.insync.replicas=1")
+    two.tool("produce", "t", stdin="old\n")
+    stop(old, two)
+    join(successor, two, token, *stores[0])
+    two.tool("topic", "reassign", "t", "--replicas", "1")
+    eventually(lambda: json.loads(two.tool("topic", "describe", "t", "--json"))["partitions"][0]["replicas"] == [1], 60)
+    two.tool("produce", "t", stdin="new\n")
+    stop(successor, two)
+
+    old.run("start", old.config, waits=False)
+    assert old.process.wait(60) != 0 and "--discard-successor" in old.log()
+    assert "--discard-successor" in old.tool(*old.join_command(two, token, *stores[0], "--replace"), code=1)
+    successor.start()
+    eventually(lambda: two.tool("consume", "t", "--request-timeout", 3000, code=None) == "old\nnew\n", 60)
+
+
+def test_a_first_node_that_is_rolled_back_stops_although_it_has_no_vote(first, machine, tmp_path):
+    first.stop()
+    shutil.copytree(first.node, tmp_path / "snapshot")
+    second, _ = three(first.start(), machine)
+    second.tool("config", "set", "--cluster", "balancer.mode=off")
+    stop(first, second)
+    second.remove("cluster", "remove-voter", 1)
+    assert second.voters() == [2, 3]
+    first.destroy()
+    shutil.copytree(tmp_path / "snapshot", first.node)
+    first.run("start", first.config, waits=False)
+    assert first.process.wait(60) == 1
+
+
+def test_a_name_that_only_the_named_node_can_reach_is_reported(hosts, machine):
+    one, two, new = (machine(*host) for host in zip(hosts.addresses[:3], hosts.prefixes, strict=False))
+    join(two, one.run(*one.init_command()))
+    netns.run(*two.prefix, "iptables", "-A", "OUTPUT", "-d", new.host, "-p", "tcp", "--syn", "-j", "REJECT")
+    assert "Node 2 cannot reach this machine" in new.tool(*new.join_command(one, one.token), code=1)
+    assert not new.node.exists() and "node_not_started" not in one.notes()

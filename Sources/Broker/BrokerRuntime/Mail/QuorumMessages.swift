@@ -19,6 +19,8 @@ package enum QuorumAdmin: Sendable, Equatable {
     case transferLeadership(to: BrokerID?)
     case snapshot
     case enrollment(EnrollmentCommand)
+    /// Gives up these directories of a stopped broker.
+    case discardDirectories(BrokerID, epoch: Int64, [UUID128])
 }
 
 /// What the quorum tells the control loop, in the order in which it came to pass.
