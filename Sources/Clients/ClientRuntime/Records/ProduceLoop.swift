@@ -29,6 +29,7 @@ package final class ProduceLoop {
         self.topic = topic
         self.input = input
         self.explain = explain
+        session.onTaggedResult { [unowned self] in didFinish(line: $0.number, size: $0.byteCount, $1) }
     }
 
     /// A broker refused the handshake or the credentials, or the client lacks a permission. Retrying does not help.
@@ -68,11 +69,8 @@ package final class ProduceLoop {
                 guard input.partition == nil, let partition = record.partition else { throw .unknownPartition(record.partition ?? -1) }
                 input.rejectLine("topic \(topic) has no partition \(partition), only \(partitionCount) in all; add partitions, or pass --ignore partition")
             } else {
-                let (line, size) = (input.lines.number, (record.key?.count ?? 0) + (record.value?.count ?? 0))
-                let isAccepted = session.append(record, to: topic, from: nil, at: instant) { [unowned self] in
-                    didFinish(line: line, size: size, $0)
-                }
-                guard isAccepted else { return true }
+                let tag = RecordTag(number: input.lines.number, byteCount: (record.key?.count ?? 0) + (record.value?.count ?? 0))
+                guard session.append(record, to: topic, from: nil, tag: tag, at: instant) else { return true }
                 accepted += 1
             }
             waiting = nil
@@ -90,8 +88,8 @@ package final class ProduceLoop {
         }
     }
 
-    private func didFinish(line: Int, size: Int, _ result: Result<StoredRecord, SessionError>) {
-        guard case .failure(let error) = result else {
+    private func didFinish(line: Int, size: Int, _ error: SessionError?) {
+        guard let error else {
             input.rejects?.finish(line, isRejected: false)
             return (delivered, deliveredBytes) = (delivered + 1, deliveredBytes + size)
         }

@@ -7,14 +7,25 @@ package struct StoredRecord: Sendable {
     package let offset: Int64
 }
 
+/// Identifies a record to `ProducerSession.onTaggedResult`. Unlike a completion, it needs no allocation.
+package struct RecordTag: Sendable {
+    package let number: Int
+    package let byteCount: Int
+
+    package init(number: Int, byteCount: Int) { (self.number, self.byteCount) = (number, byteCount) }
+}
+
 /// Tracks a producer's unfinished records, and completes the sends and flushes that wait for them.
 final class Deliveries {
-    /// Consecutive records of one submitter share an id, so that a record costs no entry of its own.
+    /// Consecutive records of one submitter share a run, so that a record costs no entry of its own. A record's id is its
+    /// run's number, followed by `slotBits` for its index in `tags`.
     private final class Run {
         let submitter: Submitter?
         let receipt: ReceiptUse?
         let finish: Completion<StoredRecord>?
         var openCount: Int = 0
+        /// Empty unless all its records are tagged. Nil once a record has ended.
+        var tags: [RecordTag?] = []
 
         init(_ submitter: Submitter?, _ receipt: ReceiptUse?, _ finish: Completion<StoredRecord>?) {
             (self.submitter, self.receipt, self.finish) = (submitter, receipt, finish)
@@ -22,10 +33,13 @@ final class Deliveries {
     }
 
     private static let warningMs: Int64 = 1000
+    private static let slotBits: Int = 10
+    private static let slotCount: Int = 1 << slotBits
 
     /// Of any record since `forgetFailures`.
     private(set) var firstFailure: SessionError?
     var failures: FlushFailures
+    var onTaggedResult: (RecordTag, SessionError?) -> Void = { _, _ in }
     private let reports: SessionReports
     private let timeoutMs: Int64
     private var runs: [Int: Run] = [:]
@@ -44,15 +58,26 @@ final class Deliveries {
     var isEmpty: Bool { runs.isEmpty }
     var isFlushing: Bool { !flushes.isEmpty }
 
-    func nextID(for submitter: Submitter?, isAlone: Bool) -> Int {
-        !isAlone && growing != nil && growing?.submitter === submitter ? lastID : lastID + 1
+    func nextID(for submitter: Submitter?, isAlone: Bool, isTagged: Bool) -> Int {
+        guard !isAlone, let growing, growing.submitter === submitter, growing.tags.isEmpty != isTagged,
+            growing.tags.count < Self.slotCount
+        else { return (lastID + 1) << Self.slotBits }
+        return lastID << Self.slotBits | growing.tags.count
     }
 
-    func open(_ id: Int, _ submitter: Submitter?, _ receipt: ReceiptUse?, _ finish: Completion<StoredRecord>?)
-    {
-        if id == lastID, let growing { return growing.openCount += 1 }
-        let run = Run(submitter, receipt, finish)
-        (runs[id], run.openCount, lastID, growing) = (run, 1, id, finish == nil ? run : nil)
+    func open(
+        _ id: Int, _ submitter: Submitter?, _ receipt: ReceiptUse?, _ tag: RecordTag?,
+        _ finish: Completion<StoredRecord>?
+    ) {
+        let run: Run
+        if id >> Self.slotBits == lastID, let growing {
+            run = growing
+        } else {
+            (run, lastID) = (Run(submitter, receipt, finish), id >> Self.slotBits)
+            (runs[lastID], growing) = (run, finish == nil ? run : nil)
+        }
+        run.openCount += 1
+        if let tag { run.tags.append(tag) }
     }
 
     func flush(then finish: @escaping () -> Void) {
@@ -65,26 +90,31 @@ final class Deliveries {
     func finish(_ report: Producer.Report, at now: Instant) {
         var index = 0
         while index < report.ids.count {
-            let id = report.ids[index]
-            let count = report.ids[index...].prefix { $0 == id }.count
+            let number: Int = report.ids[index] >> Self.slotBits
+            let ids: ArraySlice<Int> = report.ids[index...].prefix { $0 >> Self.slotBits == number }
             let stored = StoredRecord(
                 place: report.place,
                 offset: report.baseOffset < 0 ? -1 : report.baseOffset.value + Int64(index))
             finish(
-                id, count: count,
+                ids,
                 report.error.map { .failure(.partition(report.place, $0)) } ?? .success(stored), at: now)
-            index += count
+            index += ids.count
         }
     }
 
     func failAll(_ error: SessionError, at now: Instant) {
         firstFailure = firstFailure ?? error
-        for (id, run) in runs.sorted(by: { $0.key < $1.key }) {
-            finish(id, count: run.openCount, .failure(error), at: now)
+        for (number, run) in runs.sorted(by: { $0.key < $1.key }) {
+            let slots: [Int] =
+                run.tags.isEmpty
+                ? Array(repeating: 0, count: run.openCount) : run.tags.indices.filter { run.tags[$0] != nil }
+            finish(slots.map { number << Self.slotBits | $0 }[...], .failure(error), at: now)
         }
     }
 
-    func finish(_ id: Int, count: Int, _ result: Result<StoredRecord, SessionError>, at now: Instant) {
+    /// - Parameter ids: of one run.
+    func finish(_ ids: ArraySlice<Int>, _ result: Result<StoredRecord, SessionError>, at now: Instant) {
+        let (id, count): (Int, Int) = (ids[ids.startIndex] >> Self.slotBits, ids.count)
         guard let run = runs[id], run.openCount >= count else { invariantFailed("a record has ended twice") }
         if case .failure(let error) = result {
             firstFailure = firstFailure ?? error
@@ -100,6 +130,10 @@ final class Deliveries {
             reports.count(.recordsSent, count)
         }
         run.finish?(result)
+        if !run.tags.isEmpty {
+            let error: SessionError? = if case .failure(let error) = result { error } else { nil }
+            for id in ids { if let tag = run.tags[id % Self.slotCount].take() { onTaggedResult(tag, error) } }
+        }
         run.openCount -= count
         guard run.openCount == 0 else { return }
         runs[id] = nil

@@ -56,17 +56,22 @@ package final class ProducerSession: ClientSession {
     /// Looks the topic up before its first record.
     package func follow(_ topic: String) { client.follow(topic) }
 
+    /// Receives the result of each record that was appended with a tag.
+    package func onTaggedResult(_ receive: @escaping (RecordTag, SessionError?) -> Void) {
+        deliveries.onTaggedResult = receive
+    }
+
     /// - Parameter submitter: set if a flush must report the record's failure.
     /// - Returns: false if the buffer is full.
     package func append(
         _ record: RecordToSend, to topic: String, from submitter: Submitter?, receipt: ReceiptUse? = nil,
-        at now: Instant,
+        tag: RecordTag? = nil, at now: Instant,
         then finish: Completion<StoredRecord>? = nil
     ) -> Bool {
-        let id = deliveries.nextID(for: submitter, isAlone: finish != nil)
+        let id = deliveries.nextID(for: submitter, isAlone: finish != nil, isTagged: tag != nil)
         if let stopReason {
-            deliveries.open(id, submitter, receipt, finish)
-            deliveries.finish(id, count: 1, .failure(stopReason), at: now)
+            deliveries.open(id, submitter, receipt, tag, finish)
+            deliveries.finish([id], .failure(stopReason), at: now)
             return true
         }
         if parked.isEmpty { isMakingRoom = false } else if isMakingRoom { return false }
@@ -81,7 +86,7 @@ package final class ProducerSession: ClientSession {
             guard parked.byteCount < client.producer.settings.bufferBytesMax else { return false }
             parked.add(record, to: topic, id: id, viewAge: client.cluster.viewAge, at: now)
         }
-        deliveries.open(id, submitter, receipt, finish)
+        deliveries.open(id, submitter, receipt, tag, finish)
         return true
     }
 
@@ -228,7 +233,7 @@ package final class ProducerSession: ClientSession {
     private func advanceWaiting(at now: Instant) {
         let refusal = client.cluster.refusal(handshake: handshakeFailure.take())
         for (id, error) in parked.move(into: &client, refusal: refusal, at: now) {
-            deliveries.finish(id, count: 1, .failure(error), at: now)
+            deliveries.finish([id], .failure(error), at: now)
         }
         guard let refusal, client.cluster.viewAge == 0 else { return }
         transactions?.channel.cancel(in: &client.cluster)
