@@ -1,5 +1,4 @@
 package import Client
-import Messages
 import Records
 package import Vocabulary
 
@@ -24,31 +23,23 @@ package struct PageReader {
     /// The same without decoding the records.
     package func chunk(of place: TopicPartition, from offset: Int64, bytesMax: Int32) throws -> FetchedChunk?
     {
-        let part = try fetch(place, from: offset, bytesMax: bytesMax)
-        if part.errorCode == ErrorCode.offsetOutOfRange.rawValue { return nil }
-        if part.errorCode != 0 {
-            throw PartitionError(place: place, cause: .broker(.of(part.errorCode), nil))
-        }
-        return FetchedChunk(place: place, response: part.records ?? [], from: Offset(offset))
-    }
-
-    private func fetch(_ place: TopicPartition, from offset: Int64, bytesMax: Int32) throws
-        -> FetchResponse.PartitionData
-    {
-        let request = AdminRequests.fetch([place: offset], partitionBytesMax: bytesMax)
-        return try session.retrying {
+        try session.retrying {
             if session.view[place] == nil { try session.refresh(topics: [place.topic]) }
             guard let leader = session.view[place]?.leader, leader != .none else {
                 throw ClientError.broker(.leaderNotAvailable, "\(place) has no leader")
             }
-            let response = try session.call(request, to: .broker(leader), versionMax: 12)
-            guard let found = response.responses.first?.partitions.first else {
-                throw ClientError.broker(.of(response.errorCode), nil)
+            let fetched = try FetchOperations(session).fetch(
+                [(place, offset)], bytesMax: Int(bytesMax), from: .broker(leader))
+            // The empty response of a throttled fetch must not be taken for the end of the log.
+            if let chunk = fetched.chunks[place], !chunk.bytes.isEmpty || !fetched.isThrottled {
+                return chunk
             }
-            if ErrorCode.of(found.errorCode).isRetriable {
-                throw ClientError.broker(.of(found.errorCode), "\(place)")
+            switch fetched.errors[place] {
+            case .offsetOutOfRange: return nil
+            case let code? where !code.isRetriable:
+                throw PartitionError(place: place, cause: .broker(code, nil))
+            case let code: throw ClientError.broker(code ?? .throttlingQuotaExceeded, "\(place)")
             }
-            return found
         }
     }
 }

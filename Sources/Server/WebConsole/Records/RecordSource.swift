@@ -1,3 +1,4 @@
+import Admin
 import Client
 import Messages
 import Records
@@ -58,32 +59,23 @@ struct RecordSource {
         _ positions: [Int32: Int64], before ends: [Int32: Int64] = [:], waitMs: Int32 = 0,
         bytesMax: Int = 4 << 20
     ) throws -> Fetched {
-        var request = FetchRequest(
-            maxWaitMs: waitMs, minBytes: 1, maxBytes: Int32(bytesMax), isolationLevel: isCommitted ? 1 : 0)
-        // Only the first partition is sure to get a batch that exceeds the limits.
-        for (index, offset) in positions.shuffled() {
-            request.add(
-                TopicPartition(topic: name, partition: index), of: id, from: offset,
-                bytesMax: Int32(min(1 << 20, bytesMax / positions.count)))
+        func place(_ index: Int32) -> TopicPartition { TopicPartition(topic: name, partition: index) }
+        var operations = FetchOperations(call.admin)
+        (operations.readsCommitted, operations.waitMs, operations.topicID) = (isCommitted, waitMs, id)
+        // The order decides which partition may exceed the limits.
+        let found = try APIError.about("topic \(name)") {
+            try operations.fetch(
+                positions.shuffled().map { (place($0.key), $0.value) },
+                before: Dictionary(uniqueKeysWithValues: ends.map { (place($0), $1) }), bytesMax: bytesMax,
+                from: .any)
         }
-        let response = try call.kafka.call(request)
-        try APIError.check(response.errorCode, about: "topic \(name)")
-        var fetched = Fetched(isThrottled: response.throttleTimeMs > 0)
-        for part in response.responses.flatMap(\.partitions) {
-            let (index, error) = (part.partitionIndex, ErrorCode.of(part.errorCode))
-            if error == .topicAuthorizationFailed { throw APIError(error, about: "READ on topic \(name)") }
-            guard error == .none, let from = positions[index] else {
-                fetched.errors[index] = error
-                continue
-            }
-            fetched.chunks[index] = FetchedChunk(
-                place: TopicPartition(topic: name, partition: index),
-                response: part.records ?? [], from: Offset(from),
-                before: ends[index].map { Offset($0) },
-                highWatermark: Offset(isCommitted ? part.lastStableOffset : part.highWatermark),
-                aborted: part.aborted)
+        if found.errors.values.contains(.topicAuthorizationFailed) {
+            throw APIError(.topicAuthorizationFailed, about: "READ on topic \(name)")
         }
-        return fetched
+        return Fetched(
+            chunks: Dictionary(uniqueKeysWithValues: found.chunks.map { ($0.partition, $1) }),
+            errors: Dictionary(uniqueKeysWithValues: found.errors.map { ($0.partition, $1) }),
+            isThrottled: found.isThrottled)
     }
 
     /// - Parameter visit: returns false to stop before the record.
