@@ -144,26 +144,17 @@ def tiered_quiet(run: Run, partitions: int = 1000, kib: int = 8, periods: float 
     """Slowly written partitions on one broker, in a steady state with retention.
     Time is compressed: the upload interval is 1 s, so tails are merged every 96 s, and the retention is twice that.
     Each partition gets about the given KiB per restore point. The counts cover whole periods of merging, after the
-    first deletion. Requests are delayed only for the commands, and the first restore has a tenth of the history.
+    first deletion. Requests are delayed only for the command.
     """
-    def time_commands(case: str) -> None:
-        tiering.wait_restore_point(target.cluster)
-        proxy.delay = delay_ms / 1000
-        run.table.add(case, {"restore, s": timed(target.tool, f"cluster restore --dry-run --from={url}")})
-        proxy.delay = 0
-
     def counters() -> list[float]:
         return [metric(target.server, f"broker_remote_{name}_total") for name in ("requests", "uploaded_bytes")]
 
     period, points = 96, set[str]()
     target, bucket, proxy = on_s3(run, 1, 0)
-    url = bucket.url("bench")
     target.tool("config set --cluster remote.storage.upload.interval.ms=1000")
     target.create("slow", partitions, KEPT | {"retention.ms": 2000 * period})
     load = f"produce --topic=slow --like-client --keys=1000000 --linger-ms=250 --rate={partitions * kib * 4 // 3}"
-    target.bench(f"{load} --duration={run.pick(0.44 * period, 0.1) * 1000:.0f}ms")
-    time_commands("a tenth of the history")
-    target.bench(f"{load} --duration={run.pick(3 * period, 0.1) * 1000:.0f}ms")
+    target.bench(f"{load} --duration={run.pick(3.44 * period, 0.1) * 1000:.0f}ms")
     before = counters()
     prefix = next(key for key in bucket.list("bench/") if "/restore/" in key).rpartition("/")[0]
     with repeating(lambda: points.update(bucket.list(prefix)), 0.25):
@@ -173,9 +164,34 @@ def tiered_quiet(run: Run, partitions: int = 1000, kib: int = 8, periods: float 
     run.table.add("steady state", {"requests per partition and point": requests / count,
                                    "bytes per byte produced": uploaded / records / 1024,
                                    "KiB per partition and point": records / count})
-    time_commands("steady state")
+    tiering.wait_restore_point(target.cluster)
     proxy.delay = delay_ms / 1000
     run.table.add("steady state", {"`--verify`, s": timed(target.tool, "cluster restore --verify")})
+
+
+@experiment(5, {"partitions": 4})
+def tiered_restore(run: Run, partitions: int = 1000, delay_ms: float = 30) -> None:
+    """The time of a restore, by the length of the history that slowly written partitions have in the bucket.
+    Time is compressed: the upload interval is 0.2 s, so tails are merged about every 19 s. Both histories include merged
+    objects. Each restore is a dry run on a new broker, which reads and checks all that a restore does.
+    """
+    target, bucket, proxy = on_s3(run, 1, 0)
+    target.tool("config set --cluster remote.storage.upload.interval.ms=200")
+    target.create("slow", partitions, KEPT)
+    for case, seconds in ("short history", 24), ("ten times as long", 216):
+        target.bench(f"produce --topic=slow --like-client --keys=1000000 --linger-ms=250 --rate={partitions * 2} "
+                     f"--duration={run.pick(seconds, 0.1) * 1000:.0f}ms")
+        tiering.wait_restore_point(target.cluster)
+        proxy.delay = delay_ms / 1000
+        for _ in range(run.pick(3, 1)):
+            cluster = Cluster(run.new_directory(), 1)
+            cluster.servers[0].prefix = target.server.prefix
+            new = run.start(cluster, properties=properties(run, bucket.url(cluster.id)))
+            took = timed(new.tool, f"cluster restore --dry-run --from={bucket.url('bench')}")
+            run.table.add(case, {"restore, s": took})
+            cluster.stop()
+        proxy.delay = 0
+        run.table.add(case, {"objects": len(bucket.list("bench/"))})
 
 
 @experiment(3)
