@@ -14,7 +14,8 @@ struct RemoteController {
         var schedule = image.remote.schedule
         switch command {
         case .commit(let key, let epoch, let previous, let state):
-            return [.remote(.log(key, try commit(state, after: previous, to: try log(key, ledIn: epoch))))]
+            let next: RemoteLogState = try commit(state, after: previous, to: try log(key, ledIn: epoch))
+            return losses(in: [(key, next)]) + [.remote(.log(key, next))]
         case .trim(let key, let epoch, let start):
             let old = try log(key, ledIn: epoch)
             guard start > old.start else { return [] }
@@ -175,7 +176,7 @@ struct RemoteController {
         guard pack.last >= (image.remote.schedule.attempt ?? image.remote.schedule.newest)?.id ?? 0 else {
             throw MetadataError(.invalidUpdateVersion, "Another restore point has begun during the upload.")
         }
-        var (records, erased): ([MetadataRecord], [PackRange]) = ([], [])
+        var (logs, erased): ([(key: TopicIDPartition, log: RemoteLogState)], [PackRange]) = ([], [])
         for upload in uploads {
             guard let old = try? log(upload.key, ledIn: upload.epoch),
                 let next = try? commit(upload.state, after: upload.previous, to: old)
@@ -188,10 +189,20 @@ struct RemoteController {
             if let former = image.remote.packs(of: upload.key), former.series != pack.series {
                 erased.append(former)
             }
-            records.append(.remote(.log(upload.key, next)))
+            logs.append((upload.key, next))
         }
         let ranges: [PackRange] = Set(erased).sorted { ($0.series, $0.last) < ($1.series, $1.last) }
-        return records.isEmpty ? [] : ranges.flatMap(erase) + records
+        return logs.isEmpty
+            ? [] : ranges.flatMap(erase) + losses(in: logs) + logs.map { .remote(.log($0, $1)) }
+    }
+
+    /// A first upload stores its leader's log start, which mirrors would then take for a deletion.
+    private func losses(in logs: [(key: TopicIDPartition, log: RemoteLogState)]) -> [MetadataRecord] {
+        image.lossRecords(
+            for: logs.filter { key, log in
+                image.remote.lossCounts[key.topic] != nil && image.remote[key]?.manifest == nil
+                    && log.start > image.remote[key]?.start ?? 0
+            }.map(\.key))
     }
 
     private func erase(_ range: PackRange?) -> [MetadataRecord] {

@@ -74,7 +74,7 @@ final class MirrorACLs {
     private func isRebuilt(since inventory: MirrorInventory, _ topics: [String]) throws -> Bool {
         if inventory.isSourceEmpty || topics.isEmpty { return inventory.isSourceEmpty }
         let view: ClusterView = try source.metadata()
-        return try history(of: topics) != copiedHistory
+        return try copiedHistory != nil && history(of: topics) != copiedHistory
             || !inventory.topics.contains { $0.source != nil && view.topics[$0.name]?.id == $0.source?.id }
     }
 

@@ -335,7 +335,8 @@ struct MirrorPromote: ParsableCommand {
                         topic.name,
                         set: [(MirrorConfig.promoted, topic.targetConfigs[MirrorConfig.source]!.value)],
                         // By that offset, the registry tells this promotion from the one before the demotion.
-                        delete: [MirrorConfig.source, MirrorConfig.demotion, MirrorConfig.sourceGeneration]
+                        // The source's generation stays for the demotion after a drill.
+                        delete: [MirrorConfig.source, MirrorConfig.demotion]
                             + (topic.name == TopicName.schemas ? [] : [MirrorConfig.endOffsets]))
                 })
             // A producer does not retry a read-only topic's error.

@@ -56,7 +56,10 @@ final class SourceLossCheck {
         }
         // Only its leader knows that a log has just lost segment files.
         let doubted = Set(confirmed.filter { $1 < starts[$0] ?? 0 }.map(\.key.topic))
-        if !doubted.isEmpty { try compare(inventory.topics.filter { doubted.contains($0.name) }) }
+        guard !doubted.isEmpty else { return confirmed }
+        for (place, start) in try compare(inventory.topics.filter { doubted.contains($0.name) }) {
+            confirmed[place] = min(starts[place] ?? 0, start)
+        }
         return confirmed
     }
 
@@ -66,7 +69,12 @@ final class SourceLossCheck {
     }
 
     private func confirmedOffset(_ report: SourceReports.Report, of topic: Topic) -> Int64 {
-        guard isCompared(topic, in: report.generation) else { return 0 }
+        let isTiered: Bool = topic.sourceConfigs["remote.storage.enable"]?.value == "true"
+        let stored: LogGeneration = store.generation(of: topic.target?.id ?? .zero)
+        guard
+            isCompared(topic, in: report.generation)
+                || isTiered && report.generation?.followsByUpgrade(stored) == true
+        else { return 0 }
         if report.generation?.hasLostRecords == true, let offset = report.confirmedStart { return offset }
         // The source may have forgotten a loss that the target has stored.
         return topic.has(.lostStart) ? 0 : report.confirmedStart ?? .max
@@ -74,7 +82,10 @@ final class SourceLossCheck {
 
     // MARK: - Comparing the logs
 
-    private func compare(_ topics: [Topic]) throws {
+    /// - Returns: the source's log start for each partition that has lost no unexpired record before it.
+    @discardableResult
+    private func compare(_ topics: [Topic]) throws -> [TopicPartition: Int64] {
+        var intact: [TopicPartition: Int64] = [:]
         // The offsets show whatever the earlier generation has lost, and the later report confirms their deletions.
         let before = try reports.fromLeaders(of: topics.flatMap { $0.places(in: $0.target) })
         let targetView = try target.metadata()
@@ -92,6 +103,8 @@ final class SourceLossCheck {
                 let confirmed: Int64 = min(confirmedOffset(report, of: topic), other.lowerBound)
                 if try hasUnexpiredRecords(place, own.clamped(to: confirmed..<other.lowerBound), of: topic) {
                     lost.append(place.partition)
+                } else {
+                    intact[place] = min(other.lowerBound, own.upperBound)
                 }
                 if other.upperBound < own.upperBound {
                     store.set(
@@ -109,6 +122,7 @@ final class SourceLossCheck {
             else { continue }
             store.accept(generation, of: mirrored.targetID)
         }
+        return intact
     }
 
     private func hasUnexpiredRecords(_ place: TopicPartition, _ offsets: Range<Int64>, of topic: Topic) throws

@@ -7,7 +7,7 @@ import pytest
 from Support.broker import eventually
 from Support.features.backups import GIVE_UP_BUCKET
 from Support.features.mirroring import AUTHORIZED, RunningMirror, bounds, mirror, rebuild, status
-from Support.features.tiering import leader, numbered, properties, wait_evicted, wait_restore_point
+from Support.features.tiering import LAST_TIERED, leader, numbered, offset, properties, wait_evicted, wait_restore_point
 
 KEPT = {"retention.ms": "-1", "segment.bytes": str(1 << 20)}
 LOST_START = "the source lacks its oldest records"
@@ -52,6 +52,12 @@ def test_a_later_leader_that_lacks_more_after_tiering_has_ended_deletes_nothing(
     assert LOST_START in mirror(source, standby, "status")
     assert LOST_START in mirror(source, standby, "--once", code=1) and bounds(standby, "t") == (0, 4)
 
+    # The first upload stores the leader's start in the metadata.
+    source.tool("topic", "alter", "t", "--config=remote.storage.enable=true")
+    write_segments(source, 2)
+    eventually(lambda: offset(source, "t", LAST_TIERED) >= 4, 60)
+    assert LOST_START in mirror(source, standby, "--once", code=1) and bounds(standby, "t") == (0, 4)
+
 
 def test_deletions_are_followed_after_tiering_has_ended_without_a_loss(new_cluster, tmp_path):
     source, standby = new_cluster(1, properties(f"file://{tmp_path}/bucket")).start(), new_cluster(1).start()
@@ -69,6 +75,22 @@ def test_deletions_are_followed_after_tiering_has_ended_without_a_loss(new_clust
     source.stop()
     mirror(source.start(), standby, "--once")
     assert bounds(standby, "t") == (4, 6) and status(standby)["t"]["problem"] is None
+
+    # A drill.
+    standby.tool("mirror", "promote", "t", "--force")
+    source.tool("topic", "trim", "t", "--before", 5, "--yes")
+    mirror(source, standby, "demote", "t", "--quiet-for", "100ms")
+    mirror(source, standby, "--once")
+    assert bounds(standby, "t") == (5, 6)
+
+    # After a restart, the leader no longer knows why these records have gone.
+    write_segments(source, 1)
+    source.tool("topic", "alter", "t", "--config=retention.ms=3s")
+    mirror(source, standby, "--once")
+    eventually(lambda: bounds(source, "t") == (7, 7), 30)
+    source.stop()
+    mirror(source.start(), standby, "--once")
+    assert bounds(standby, "t")[0] >= 6 and not standby.values("t")[0]
 
 
 def test_acls_that_are_newer_than_the_restore_point_outlast_a_restore_that_the_mirror_misses(new_cluster, tmp_path):
