@@ -208,6 +208,18 @@ package final class LogReplica {
                 + "recover' here. To discard it, move \(QuorumLog.directory) out of \(log.disk.name) and start again.")
     }
 
+    /// For the first node of `cluster init`. The marker keeps it from electing itself again when its service restarts.
+    package func stopAsOutgrown() {
+        do throws(DiskError) { try StorageGuard.outgrown.set(on: log.disk) } catch {
+            turn.log(.error, "Cannot store that this broker was rolled back; do not start it again.", [("reason", "\(error)")])
+        }
+        stop(
+            "This node was rolled back to a time before its cluster grew, and the other nodes have continued without it. "
+                + "Move \(QuorumLog.directory) out of \(log.disk.name), and run 'needletail cluster join' with a new token.")
+    }
+
+    package var wasOutgrown: Bool { !settings.trustsLocalLog && StorageGuard.outgrown.isSet(on: log.disk) }
+
     private func suspectStorage(_ reason: String?) {
         guard let reason, case .restarted = raft.trust else { return }
         raft.suspectStorage()

@@ -8,6 +8,8 @@ import Vocabulary
 package struct StorageGuard {
     /// The replica may have lost entries or votes, and has not caught up with a leader since.
     static let catchingUp = MarkerFile(name: "catching-up", in: QuorumLog.directory)
+    /// The replica is its log's only voter, and has seen that its cluster has more.
+    static let outgrown: MarkerFile = MarkerFile(name: "outgrown", in: QuorumLog.directory)
 
     private let disk: any Disk
     private var isCatchingUp: Bool

@@ -110,9 +110,9 @@ package final class Membership {
 
     // MARK: - Coming in
 
-    func join(_ broker: NewBroker) {
+    func join(_ broker: NewBroker, afterMs: Int64) {
         self.broker = broker
-        standing = .wanted(at: turn.now.instant)
+        standing = .wanted(at: turn.now.instant.adding(milliseconds: afterMs))
         advance()
     }
 

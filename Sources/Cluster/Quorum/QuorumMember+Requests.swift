@@ -27,7 +27,7 @@ extension QuorumMember {
     package func handle(_ request: QuorumRequest) {
         switch request {
         case .command(let id, let command): submit(command, id)
-        case .join(let broker): membership.join(broker)
+        case .join(let broker): join(broker)
         case .leave: membership.leave()
         case .admin(let id, .transferLeadership(let target)):
             requests.transfers.begin(id, from: replica.leader?.id, to: target)

@@ -254,8 +254,17 @@ package final class QuorumMember {
         case .forked:
             // The branch that has a quorum stays available.
             guard hello.details?.isLeader == true, !isPeerOutgrown, replica.leader == nil || isOutgrown else { return }
-            replica.stopAtFork(leader: hello.key.id)
+            guard isOutgrown, config.security[config.security.controllerListener].admitsOnlyNodes
+            else { return replica.stopAtFork(leader: hello.key.id) }
+            replica.stopAsOutgrown()
         }
+    }
+
+    /// A sole voter may be an old image of the first node. The real leader dials it within a second, which stops it.
+    func join(_ broker: NewBroker) {
+        if replica.wasOutgrown { return replica.stopAsOutgrown() }
+        let mayBeOutgrown = replica.voters.keys == [replica.me] && securityImage.nodes.enrollment.isActive
+        membership.join(broker, afterMs: mayBeOutgrown ? 1500 : 0)
     }
 
     private var securityImage: ClusterImage { startupSecurity.image(insteadOf: state.metadata.committed) }
