@@ -169,14 +169,19 @@ struct PeerAuthenticator {
 
     /// Checks that the peer is enrolled under the id in its hello.
     /// - Parameter mayBeNewer: than the image. Such a peer is how a stale node catches up.
-    /// - Returns: the reason for a refusal, which is in the audit log.
+    /// - Returns: the reason for a refusal.
     mutating func checkEnrollment(
-        of id: BrokerID, on connection: BrokerConnection, mayBeNewer: Bool, image: ClusterImage
+        of id: BrokerID, on connection: BrokerConnection, isDialed: Bool, mayBeNewer: Bool,
+        image: ClusterImage
     ) -> String? {
         guard config.security[config.security.controllerListener].admitsOnlyNodes else { return nil }
         let enrolled: BrokerID? = NodeAdmission.node(on: connection, in: image)
         if mayBeNewer, enrolled == nil { return nil }
-        guard let enrolled else { return fail(connection, NodeAdmission.refusal(of: connection)) }
+        guard let enrolled else {
+            // A node that is still catching up meets members that it does not know yet. That is no failed login.
+            let reason: String = NodeAdmission.refusal(of: connection)
+            return isDialed || !image.nodes.enrollment.isActive ? reason : fail(connection, reason)
+        }
         return enrolled == id
             ? nil : fail(connection, "the peer has the certificate of node \(enrolled), but node.id \(id)")
     }

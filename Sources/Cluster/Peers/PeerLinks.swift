@@ -23,6 +23,8 @@ package final class PeerLink {
     /// Our first hello had details, so the link is not used until the peer has sent its own.
     fileprivate var needsDetails = false
 
+    fileprivate var rank: Int { dialed != nil && connection.isPeerVoter == true ? 1 : 0 }
+
     fileprivate init(connection: BrokerConnection, dialed: PeerAddress?) {
         self.connection = connection
         self.dialed = dialed
@@ -186,7 +188,7 @@ package final class PeerLinks {
     /// An unknown node at a dialed address may also be a replaced one. So only a node without a leader listens to it.
     private func isEnrolled(_ link: PeerLink, as id: BrokerID, leader: BrokerID?, _ image: ClusterImage) -> Bool {
         let hasOtherLeader = leader.map { $0 == me.id || $0 != id && linksByNode[$0] != nil } ?? false
-        guard let reason = authenticator.checkEnrollment(of: id, on: link.connection, mayBeNewer: link.dialed != nil && !hasOtherLeader, image: image) else { return true }
+        guard let reason = authenticator.checkEnrollment(of: id, on: link.connection, isDialed: link.dialed != nil, mayBeNewer: link.dialed != nil && !hasOtherLeader, image: image) else { return true }
         refuse(link, reason, isLogged: false)
         return false
     }
@@ -208,10 +210,10 @@ package final class PeerLinks {
 
     package subscript(connection: UInt64) -> PeerLink? { links[connection] }
 
-    /// The connection on which to send to a replica: ours before theirs, the newest before older ones.
+    /// The connection on which to send to a replica: to a voter ours before theirs, and the newest before older ones.
     package func link(to key: ReplicaKey) -> PeerLink? {
         linksByNode[key.id]?.lazy.filter { $0.key == key && !$0.connection.isClosing }
-            .max { ($0.dialed == nil ? 0 : 1, $0.connection.id) < ($1.dialed == nil ? 0 : 1, $1.connection.id) }
+            .max { ($0.rank, $0.connection.id) < ($1.rank, $1.connection.id) }
     }
 
     package func isLinked(to id: BrokerID) -> Bool { linksByNode[id]?.contains { !$0.connection.isClosing } ?? false }
