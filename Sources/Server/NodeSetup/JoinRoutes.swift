@@ -241,6 +241,7 @@ package final class JoinRoutes: Sendable {
         return [
             "offlinePartitions": .of(offlineCount), "rack": .of(image.node(id)?.rack),
             "directories": .strings(image.node(id)?.directories.map { "\($0)" } ?? []),
+            "formerDirectories": .strings(image.balancer.retired[id]?.map { "\($0)" } ?? []),
             "clusterId": .string(host.broker.clusterID), "nodeId": .of(id.value), "peers": .array(peers),
             "isEnrolled": .bool(image.nodes.enrollment.nodes[id]?.subject == node.subject),
             "isRegistered": .bool(image.node(id) != nil), "certificates": .string(try identity.trusted().pem),

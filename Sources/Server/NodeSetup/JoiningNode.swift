@@ -99,13 +99,20 @@ package struct JoiningNode {
         return stored
     }
 
-    /// False if the cluster cannot be asked.
+    /// False if the cluster cannot be asked, because the command also starts the node.
     private func isLockedOut(_ request: JSON) -> Bool {
-        guard let plan = try? JoinClient(to: server, token: token, waits: false).post("check", request) else {
+        do {
+            let plan: JSON = try JoinClient(to: server, token: token, waits: false).post("check", request)
+            // A successor can have the same subject.
+            let former: [String] = plan["formerDirectories"]?.items.compactMap(\.string) ?? []
+            return plan["isEnrolled"]?.isTrue == false
+                || hasSuccessor(plan) && former.contains(where: files.directoryIDs.contains)
+        } catch {
+            complain(
+                "warning: --replace has no effect, and a node that was removed or replaced stays out: \(error)"
+            )
             return false
         }
-        // A successor can have the same subject.
-        return plan["isEnrolled"]?.isTrue == false || !files.directoryIDs.isEmpty && hasSuccessor(plan)
     }
 
     private func hasSuccessor(_ plan: JSON) -> Bool {

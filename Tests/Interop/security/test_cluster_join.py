@@ -125,9 +125,9 @@ def test_three_commands_make_a_protected_cluster_and_one_more_an_application(fir
     first.tool("topic", "create", "early")
     assert "few_nodes" in first.notes()
     second = join(machine(), first)
-    join(machine(), second, first.token)
+    third = join(machine(), second, first.token)
     eventually(lambda: first.voters() == [1, 2, 3], 60)
-    assert "few_replicas" in first.notes()
+    assert "few_replicas" in first.notes() and "Authentication failed" not in third.log()
     first.tool("topic", "alter", "early", "--replication-factor", 3)
 
     # The second machine has no password, only its certificate.
@@ -439,6 +439,7 @@ def test_a_replaced_machine_stays_out_until_it_is_brought_back(first, machine):
     successor = machine()
     successor.port, successor.http_port = first.port, first.http_port
     assert "only current copy" in successor.tool(*successor.join_command(second, token), code=1)
+    successor.tool(*successor.join_command(second, token, "--replace", "--no-start"))
     stop(join(successor, second, token, "--replace"), second)
 
     application_file(second, "after-the-replacement")
@@ -556,15 +557,22 @@ def test_a_replaced_machine_with_its_successors_subject_waits_for_the_successor(
 def test_a_first_node_that_is_rolled_back_stops_although_it_has_no_vote(first, machine, tmp_path):
     first.stop()
     shutil.copytree(first.node, tmp_path / "snapshot")
-    second, _ = three(first.start(), machine)
+    second, third = three(first.start(), machine)
     second.tool("config", "set", "--cluster", "balancer.mode=off")
     stop(first, second)
     second.remove("cluster", "remove-voter", 1)
     assert second.voters() == [2, 3]
     first.destroy()
     shutil.copytree(tmp_path / "snapshot", first.node)
+    ready_count = first.log().count("needletail ready")
+    first.run("start", first.config, waits=False)
+    assert first.process.wait(60) == 1 and "before its cluster grew" in first.log()
+    # Its service restarts it, and now no leader dials it.
+    for node in second, third:
+        node.kill()
     first.run("start", first.config, waits=False)
     assert first.process.wait(60) == 1
+    assert first.log().count("needletail ready") == ready_count
 
 
 def test_a_name_that_only_the_named_node_can_reach_is_reported(hosts, machine):
@@ -573,3 +581,17 @@ def test_a_name_that_only_the_named_node_can_reach_is_reported(hosts, machine):
     netns.run(*two.prefix, "iptables", "-A", "OUTPUT", "-d", new.host, "-p", "tcp", "--syn", "-j", "REJECT")
     assert "Node 2 cannot reach this machine" in new.tool(*new.join_command(one, one.token), code=1)
     assert not new.node.exists() and "node_not_started" not in one.notes()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_a_recovery_as_root_leaves_the_files_to_their_owner(first, machine):
+    second = join(machine(), first)
+    for node in second, first:
+        node.stop()
+    shutil.rmtree(first.node / "identity")
+    subprocess.run(["chown", "-R", "nobody:", first.node], check=True)
+    # Relative paths need no access to the test's private directories.
+    first.config.write_text(first.config.read_text().replace(f"{first.node}/", "/proc/self/cwd/node/"))
+    first.directory.chmod(0o755)
+    assert "Recovered" in first.tool("cluster", "recover", first.config, "--yes")
+    assert {path.owner() for path in first.node.rglob("*")} == {"nobody"} and first.identity("node.pem").exists()

@@ -41,6 +41,11 @@ struct ClusterRecover: ParsableCommand {
     func run() throws {
         do {
             let settings = try BrokerSettings(try readProperties(file, override))
+            var isService: Bool = false
+            try SetupOptions.reportingErrors {
+                isService =
+                    try DataOwner.become(ownerOf: settings.logDirs[0]) && NodeLayout(directory: nil).isService
+            }
             let recovery = try OfflineRecovery(settings, survivors: survivor)
             let bucket = try BucketRecovery(recovery.image, bucket: ignoreBucket ? nil : settings.objectStore)
             say(
@@ -69,7 +74,7 @@ struct ClusterRecover: ParsableCommand {
             }
             printNextSteps(
                 after: recovery.plan, survivor: settings.nodeID,
-                usesJoin: recovery.image.nodes.enrollment.isActive)
+                usesJoin: recovery.image.nodes.enrollment.isActive, isService: isService)
         } catch let error as SettingsProblems {
             for problem in error.problems { complain("error: \(problem)") }
             throw ExitCode.failure
@@ -186,7 +191,9 @@ struct ClusterRecover: ParsableCommand {
         return lines + [""]
     }
 
-    private func printNextSteps(after plan: QuorumRecovery.Plan, survivor: Int32, usesJoin: Bool) {
+    private func printNextSteps(
+        after plan: QuorumRecovery.Plan, survivor: Int32, usesJoin: Bool, isService: Bool
+    ) {
         var number = 0
         func step(_ text: String, command: [String] = []) {
             number += 1
@@ -197,7 +204,10 @@ struct ClusterRecover: ParsableCommand {
         print()
         print("Next steps:")
         let shown = override.map(hidingSecret)
-        let start = ["needletail", "start", file] + shown.flatMap { ["--override", $0] }
+        let start =
+            isService && override.isEmpty
+            ? ["systemctl", "start", "needletail"]
+            : ["needletail", "start", file] + shown.flatMap { ["--override", $0] }
         step("Start this broker: ", command: start)
         if shown != override { print("     Replace [hidden] with the values that you passed.") }
         if !plan.otherBrokers.isEmpty {

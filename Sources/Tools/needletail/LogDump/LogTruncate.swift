@@ -4,6 +4,7 @@ import CommandSupport
 import CommitLog
 import Glibc
 import Host
+import NodeSetup
 import Platform
 import Ports
 import Vocabulary
@@ -29,6 +30,7 @@ struct LogTruncate: ParsableCommand {
 
     func run() throws {
         let (root, partition) = try locate()
+        try SetupOptions.reportingErrors { _ = try DataOwner.become(ownerOf: root) }
         do {
             let disk: any Disk = dryRun ? ReadOnlyDisk(root) : try lock(root)
             try apply(
