@@ -61,14 +61,13 @@ struct ConcurrencyChecks {
         try expect(handlers.state.withLock { $0.mostRunning }, 4)
     }
 
-    /// Record 7 never finishes.
+    /// Record 7 fails after all others have finished.
     func prefix() async throws {
         let (admin, handlers) = (try await fill(100, keys: 100), Handlers())
         let consumer = try Consumer(cluster, topics: [name], group: name)
         try await expect(.refused) {
             try await consumer.run(concurrency: 4) { record in
-                try await handlers.handle(record, for: record.offset == 7 ? .seconds(3600) : .zero)
-                guard record.offset == 99 else { return }
+                guard record.offset == 7 else { return try await handlers.handle(record, for: .zero) }
                 while handlers.finished.count < 99 { try await Task.sleep(for: .milliseconds(10)) }
                 while try await committed(admin) != 7 { try await Task.sleep(for: .milliseconds(50)) }
                 try await expect(.invalidArgument) { try await consumer.commit(record) }
@@ -83,5 +82,31 @@ struct ConcurrencyChecks {
         }
         try await expect(consumer.read(1).first?.offset, 7)
         try await expect(.invalidArgument) { try await consumer.run(concurrency: 0) { _ in } }
+    }
+
+    /// Record 7 fails at once, and record 30 asks for a second attempt.
+    func skips() async throws {
+        let (_, handlers) = (try await fill(40, keys: 2), Handlers())
+        let consumer = try Consumer(cluster, topics: [name], group: name)
+        try await expect(.refused) {
+            try await consumer.run(concurrency: 8) { record in
+                if record.offset == 7 { throw NeedletailError(kind: .refused, description: "a bad record") }
+                try await handlers.handle(record, for: .milliseconds(record.offset % 2 == 0 ? 50 : 0))
+            }
+        }
+        try expect(handlers.finished.sorted(), Array(0..<7))
+        let (partition, attempts) = (Partition(topic: name, index: 0), Handlers())
+        try consumer.seek(partition, to: .offset(8))
+        try await consumer.run(concurrency: 8) { record in
+            guard record.offset % 2 == 0 else { return }
+            try await attempts.handle(record, for: .milliseconds(5))
+            if record.offset == 30, attempts.finished.count(where: { $0 == 30 }) == 1 {
+                try consumer.seek(partition, to: .offset(30))
+            }
+            if record.offset == 38 { consumer.shutDownGracefully() }
+        }
+        try expect(
+            attempts.finished,
+            Array(stride(from: 8, through: 30, by: 2)) + Array(stride(from: 30, to: 40, by: 2)))
     }
 }

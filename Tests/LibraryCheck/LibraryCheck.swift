@@ -42,6 +42,7 @@ enum LibraryCheck {
         case "receipts": try await controls.receipts()
         case "handlers": try await controls.handlers()
         case "concurrent-order": try await ConcurrencyChecks(cluster: cluster, name: scenario).order()
+        case "concurrent-skips": try await ConcurrencyChecks(cluster: cluster, name: scenario).skips()
         case "concurrent-prefix": try await ConcurrencyChecks(cluster: cluster, name: scenario).prefix()
         case "assignments": try await controls.assignments()
         case "rebalances": try await controls.rebalances()

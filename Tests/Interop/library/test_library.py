@@ -39,7 +39,8 @@ def test_the_manual_quotes_the_compiled_examples():
 @pytest.mark.parametrize(
     "scenario",
     ["admin", "failures", "positions", "seeks", "commits", "close-during-join", "transactions", "tasks"]
-    + ["receipts", "assignments", "rebalances", "recreated-input", "concurrent-order", "concurrent-prefix"],
+    + ["receipts", "assignments", "rebalances", "recreated-input", "concurrent-order", "concurrent-prefix"]
+    + ["concurrent-skips"],
 )
 def test_scenario(cluster, scenario):
     check(scenario, cluster.servers[0].bootstrap)

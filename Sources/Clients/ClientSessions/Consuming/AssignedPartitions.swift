@@ -89,12 +89,38 @@ package final class AssignedPartitions {
         slots[place]?.didProcess(before: checkpoint)
     }
 
+    /// For a record that was returned, and whose handler has not started.
+    /// - Returns: whether it must not start, because its partition was lost, or a seek returns it again.
+    func withdraw(recordBefore checkpoint: Checkpoint, in place: TopicPartition) -> Bool {
+        guard let slot = slots[place] else {
+            returnUnconfirmed { $0.place == place }
+            return true
+        }
+        guard slot.serials.contains(checkpoint.serial) else { return true }
+        guard checkpoint.serial != slot.serial, case .offset(let start) = slot.start else {
+            return checkpoint.serial != slot.serial && slot.start == .beginning
+        }
+        return start.value < checkpoint.position.offset
+    }
+
+    /// The next read prefers another partition.
+    package func rotate() {
+        guard let first = fetched.first?.slot, fetched.last?.slot !== first || fetched.count > 2 else {
+            return
+        }
+        fetched = fetched.filter { $0.slot !== first } + fetched.filter { $0.slot === first }
+    }
+
     package var hasPartitions: Bool { !slots.isEmpty }
     package var holdsRecords: Bool { !held.isEmpty }
 
     /// The records that are not confirmed will be returned again.
-    package func returnUnconfirmed() {
-        for slot in exchange(&held, with: []) {
+    package func returnUnconfirmed() { returnUnconfirmed { _ in true } }
+
+    private func returnUnconfirmed(where isChosen: (PartitionProgress) -> Bool) {
+        let chosen: [PartitionProgress] = held.filter(isChosen)
+        held.removeAll(where: isChosen)
+        for slot in chosen {
             if !settings.topics.isEmpty { adoptWaitingSeek(slot) }
             slot.returnUnprocessed()
             restart(slot.place)
@@ -273,7 +299,9 @@ package final class AssignedPartitions {
     /// The seeks that a commit of these checkpoints leaves out.
     func omittedSeeks(from checkpoints: Checkpoints) -> Set<TopicPartition> {
         droppedSeeks.union(
-            places { $0.hasUncommittedSeek && checkpoints[$0.place] == nil && seeks[$0.place] == nil })
+            places {
+                $0.hasUncommittedSeek && !$0.includesSeek(checkpoints[$0.place]) && seeks[$0.place] == nil
+            })
     }
 
     func takeError(forSeeks omitted: Set<TopicPartition>) -> SessionError? {
@@ -304,7 +332,8 @@ package final class AssignedPartitions {
 
     /// All returned records, except in partitions that the application has given up, where it may have discarded them.
     /// Those are dropped now, because the group may not have had its turn yet.
-    func prepareCommit() -> Checkpoints {
+    /// - Parameter includesHeld: false leaves out the records that are not confirmed.
+    func prepareCommit(includesHeld: Bool = true) -> Checkpoints {
         if settings.group?.commitsAutomatically == false {
             for place in places(where: { $0.hasUncommitted && !$0.isHeld && isGivenUp($0) }) {
                 guard let slot = slots[place] else { continue }
@@ -312,7 +341,9 @@ package final class AssignedPartitions {
                 if !slot.isRevoked { open(place) }
             }
         }
-        return checkpoints(includesUnprocessed: true)
+        guard !includesHeld else { return checkpoints(includesUnprocessed: true) }
+        return checkpoints(includesUnprocessed: true).filter { slots[$0.key]?.isHeld == false }
+            .merging(checkpoints(includesUnprocessed: false)) { whole, _ in whole }
     }
 
     private func isGivenUp(_ slot: PartitionProgress) -> Bool {

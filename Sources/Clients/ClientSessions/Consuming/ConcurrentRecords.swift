@@ -15,6 +15,10 @@ package final class ConcurrentRecords<Record> {
 
         package var place: TopicPartition { key.place }
 
+        fileprivate func precedes(_ other: Job) -> Bool {
+            place == other.place && checkpoint.position.offset < other.checkpoint.position.offset
+        }
+
         fileprivate init(_ record: Record, _ key: Key, _ checkpoint: Checkpoint) {
             (self.record, self.key, self.checkpoint) = (record, key, checkpoint)
         }
@@ -36,6 +40,8 @@ package final class ConcurrentRecords<Record> {
     private var runningCount: Int = 0
     private var unfinishedCount: Int = 0
     private var unconfirmedCount: Int = 0
+    /// The earliest failed job of the partition in which the first failure was.
+    package private(set) var failed: Job?
 
     package init(_ partitions: AssignedPartitions, concurrency: Int) {
         (self.partitions, self.concurrency) = (partitions, concurrency)
@@ -47,6 +53,9 @@ package final class ConcurrentRecords<Record> {
     package var room: Int {
         unconfirmedCount - unfinishedCount >= Self.waitingForCommitMax ? 0 : 2 * concurrency - unfinishedCount
     }
+
+    /// Some records wait for an earlier one of their key, so those of another partition could start sooner.
+    package var hasBlocked: Bool { unfinishedCount > runningCount + ready.count }
 
     /// - Parameter checkpoint: the position after the record.
     package func add(_ record: Record, key: [UInt8]?, in place: TopicPartition, checkpoint: Checkpoint) {
@@ -61,15 +70,32 @@ package final class ConcurrentRecords<Record> {
     }
 
     package func start() -> Job? {
-        guard runningCount < concurrency, let job = ready.popFirst() else { return nil }
-        runningCount += 1
-        return job
+        while runningCount < concurrency, let job = ready.popFirst() {
+            if partitions.withdraw(recordBefore: job.checkpoint, in: job.place) {
+                remove(job)
+            } else if failed.map(job.precedes) ?? true {
+                runningCount += 1
+                return job
+            }
+        }
+        return nil
     }
 
-    /// A job whose handler has failed is not finished. The run then ends with `AssignedPartitions.returnUnconfirmed`.
     package func finish(_ job: Job) {
+        runningCount -= 1
+        remove(job)
+    }
+
+    /// From now on only earlier records of that partition start, so that the failed one becomes its first unfinished
+    /// record, which the application can skip. The run then ends with `AssignedPartitions.returnUnconfirmed`.
+    package func fail(_ job: Job) {
+        runningCount -= 1
+        if failed.map(job.precedes) ?? true { failed = job }
+    }
+
+    private func remove(_ job: Job) {
         invariant(job.record != nil, "a record has finished twice")
-        (job.record, runningCount, unfinishedCount) = (nil, runningCount - 1, unfinishedCount - 1)
+        (job.record, unfinishedCount) = (nil, unfinishedCount - 1)
         if let next = job.nextOfKey.take() { ready.append(next) } else { lastOfKey[job.key] = nil }
         let place: TopicPartition = job.place
         var last: Job?

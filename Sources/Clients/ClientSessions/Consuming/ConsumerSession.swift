@@ -107,13 +107,16 @@ package final class ConsumerSession: ClientSession {
     // MARK: - Committing
 
     /// - Parameter checkpoints: nil for all returned records and all seeks.
-    package func commit(_ checkpoints: Checkpoints?, at now: Instant, then finish: @escaping Completion<Void>)
-    {
+    /// - Parameter includesHeld: false then leaves out the records that are not confirmed.
+    package func commit(
+        _ checkpoints: Checkpoints?, includesHeld: Bool = true, at now: Instant,
+        then finish: @escaping Completion<Void>
+    ) {
         guard let group else { return finish(.failure(.invalid("a consumer without a group cannot commit"))) }
         if isClosing { return finish(.failure(.closed)) }
         let deadline = now.adding(milliseconds: cluster.settings.requestTimeoutMs)
         if let checkpoints { return group.commit(checkpoints, by: deadline, then: finish) }
-        let all = partitions.prepareCommit()
+        let all = partitions.prepareCommit(includesHeld: includesHeld)
         let omitted = partitions.omittedSeeks(from: all)
         group.commit(all, by: deadline) { [partitions] result in
             if case .failure(SessionError.unknownTopic) = result { partitions.dropRevoked(refused: all) }
@@ -122,11 +125,6 @@ package final class ConsumerSession: ClientSession {
             guard let error = partitions.takeLoss() ? .moved : omission else { return finish(result) }
             finish(.failure(error))
         }
-    }
-
-    /// Leaves out the records that are not confirmed.
-    package func commitProcessed(at now: Instant, then finish: @escaping Completion<Void>) {
-        commit(partitions.checkpoints(includesUnprocessed: false), at: now, then: finish)
     }
 
     /// All returned records, for a transaction to commit.

@@ -58,6 +58,10 @@ final class PartitionProgress {
     var hasLoss: Bool { loss != nil }
     var hasUncommittedSeek: Bool { seekSerial > committedSerial }
 
+    func includesSeek(_ checkpoint: Checkpoint?) -> Bool {
+        checkpoint.map { $0.serial >= seekSerial } ?? false
+    }
+
     // MARK: - Reading
 
     /// - Returns: whether reading continues at an earlier position instead.

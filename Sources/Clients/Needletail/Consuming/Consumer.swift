@@ -109,10 +109,12 @@ public final class Consumer: AsyncSequence, Sendable {
     ///
     /// Records with the same partition and key are handled one after another, in order. Those without a key have no
     /// order. A record is committed only when all earlier ones of its partition are processed too, also by ``commit()``.
-    /// A rebalance and a graceful shutdown wait for the records that were read, which are at most twice `concurrency`.
+    /// It reads ahead by up to twice `concurrency`, and a pause does not stop those records. A rebalance and a graceful
+    /// shutdown wait for them. With `onRebalance`, all partitions wait, and otherwise only those that move.
     ///
-    /// If a handler throws, the others are cancelled, and this call throws. The next read continues at each partition's
-    /// first unfinished record, so it can repeat up to about 10,000 finished ones.
+    /// If a handler throws, this call throws once the running handlers and the earlier records of that partition have
+    /// finished. The next read continues at each partition's first unfinished record, so it can repeat up to about 10,000
+    /// finished ones.
     public func run(concurrency: Int, _ handler: @escaping @Sendable (ConsumerRecord) async throws -> Void)
         async throws
     {
@@ -132,7 +134,7 @@ public final class Consumer: AsyncSequence, Sendable {
             thread.update { session, _ in session.partitions.returnUnconfirmed() }
             isConcurrent.store(false, ordering: .relaxed)
         }
-        try await pool.run { [self] handlers in
+        try await pool.run(warningAfter: options.processingTimeout, reporter) { [self] handlers in
             while true {
                 guard
                     let obstacle = try await read(
@@ -292,11 +294,8 @@ public final class Consumer: AsyncSequence, Sendable {
     private func commit(checkpoints: Checkpoints?) async throws {
         defer { extendLifetime(self) }
         try await thread.start { session, finish in
-            if isConcurrent.load(ordering: .relaxed), session.partitions.holdsRecords {
-                session.commitProcessed(at: now(), then: finish)
-            } else {
-                session.commit(checkpoints, at: now(), then: finish)
-            }
+            session.commit(
+                checkpoints, includesHeld: !isConcurrent.load(ordering: .relaxed), at: now(), then: finish)
         }.value()
     }
 

@@ -1,4 +1,5 @@
 import ClientSessions
+import Logging
 
 /// Runs the handlers of `Consumer.run(concurrency:_:)`. Its state is guarded by the lock of the consumer's thread.
 final class HandlerPool: @unchecked Sendable {
@@ -14,7 +15,11 @@ final class HandlerPool: @unchecked Sendable {
     private let handler: Handler
     private let records: ConcurrentRecords<ConsumerRecord>
     private let stop: Promise<Void> = Promise()
+    private let partitions: AssignedPartitions
+    /// That of `ConcurrentRecords.failed`.
     private var failure: (any Error)?
+    /// By job. `isOld` is set by each check for slow handlers.
+    private var running: [ObjectIdentifier: (partition: Partition, offset: Int64, isOld: Bool)] = [:]
     /// Completes when the next handler returns.
     private var progress: Promise<Void>?
 
@@ -22,17 +27,38 @@ final class HandlerPool: @unchecked Sendable {
         _ thread: SessionThread<ConsumerSession>, _ partitions: AssignedPartitions, concurrency: Int,
         _ handler: @escaping Handler
     ) {
-        (self.thread, self.handler) = (thread, handler)
+        (self.thread, self.partitions, self.handler) = (thread, partitions, handler)
         records = ConcurrentRecords(partitions, concurrency: concurrency)
     }
 
-    /// The first error cancels `read` and the other handlers. It is thrown when all of them have ended.
-    func run(_ read: @escaping @Sendable (inout Group) async throws -> Void) async throws {
+    /// A handler's error cancels `read` once the other handlers have ended.
+    func run(
+        warningAfter limit: Duration, _ reporter: SessionReporter,
+        _ read: @escaping @Sendable (inout Group) async throws -> Void
+    ) async throws {
+        let watch: Task<Void, any Error> = Task {
+            while true {
+                try await Task.sleep(for: limit)
+                warnOfSlowHandlers(reporter)
+            }
+        }
+        defer { watch.cancel() }
         let result: Result<Void, any Error> = await Needletail.run(until: stop) {
             try await withThrowingDiscardingTaskGroup { try await read(&$0) }
         }
         if let failure = thread.read({ _ in failure }) { throw failure }
         try result.get()
+    }
+
+    private func warnOfSlowHandlers(_ reporter: SessionReporter) {
+        let slow: (partition: Partition, offset: Int64, isOld: Bool)? = thread.read { _ in
+            defer { running = running.mapValues { ($0.partition, $0.offset, true) } }
+            return running.values.filter(\.isOld).min { $0.offset < $1.offset }
+        }
+        guard let slow else { return }
+        reporter.warn(
+            "A handler has run for longer than processingTimeout. Later records of its partition are not committed until it returns.",
+            ["partition": slow.partition, "offset": slow.offset])
     }
 
     /// Call under the lock, in the read that has returned the record.
@@ -43,11 +69,12 @@ final class HandlerPool: @unchecked Sendable {
 
     func startHandlers(in group: inout Group) {
         while let first = thread.read(startNext) { group.addTask { await self.work(from: first) } }
+        thread.read { _ in if records.hasBlocked { partitions.rotate() } }
     }
 
     /// - Returns: how many records to read.
     func waitForRoom() async throws -> Int {
-        try await wait { $0.isClosing ? 1 : records.room > 0 ? records.room : nil }
+        try await wait { $0.isClosing ? 1 : records.room > 0 && failure == nil ? records.room : nil }
     }
 
     func waitForHandlers() async throws { try await wait { _ in records.isRunning ? nil : () } }
@@ -65,31 +92,31 @@ final class HandlerPool: @unchecked Sendable {
     }
 
     private func startNext(_ session: ConsumerSession) -> Started? {
-        guard !session.isClosing, failure == nil, let job = records.start() else { return nil }
-        return job.record.map { Started(job: job, record: $0) }
+        guard !session.isClosing, let job = records.start(), let record = job.record else { return nil }
+        running[ObjectIdentifier(job)] = (record.partition, record.offset, false)
+        return Started(job: job, record: record)
     }
 
     /// A finished record makes at most one other ready, so each task needs only one successor.
     private func work(from first: Started) async {
         var next: Started? = first
-        do {
-            while let current = next {
-                try await handler(current.record)
-                // A cancelled handler may have returned early.
-                try Task.checkCancellation()
-                var needsStep: Bool = false
-                next = try thread.withLock { session, deferred in
-                    records.finish(current.job)
-                    needsStep = session.partitions.takeNeedForStep()
-                    progress.take().map(deferred.signal)?()
-                    return startNext(session)
-                }
-                if needsStep { thread.wake() }
+        while let current = next {
+            var thrown: (any Error)?
+            do { try await handler(current.record) } catch { thrown = error }
+            // A cancelled handler may have returned early. The error that caused the cancellation is the one to throw.
+            if Task.isCancelled { return stop.succeed(()) }
+            var needsStep: Bool = false
+            next = try? thread.withLock { session, deferred in
+                running[ObjectIdentifier(current.job)] = nil
+                if thrown == nil { records.finish(current.job) } else { records.fail(current.job) }
+                if records.failed === current.job { failure = thrown }
+                let successor: Started? = startNext(session)
+                needsStep = session.partitions.takeNeedForStep()
+                progress.take().map(deferred.signal)?()
+                if failure != nil, !records.isRunning { deferred.signal(stop)() }
+                return successor
             }
-        } catch {
-            // After a cancellation, the error that caused it is the one to throw.
-            if !Task.isCancelled { thread.read { _ in failure = failure ?? error } }
-            stop.succeed(())
+            if needsStep { thread.wake() }
         }
     }
 }
