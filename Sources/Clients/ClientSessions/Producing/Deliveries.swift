@@ -80,7 +80,8 @@ final class Deliveries {
         if let tag { run.tags.append(tag) }
     }
 
-    func flush(then finish: @escaping () -> Void) {
+    func flush(for submitter: Submitter, then finish: @escaping () -> Void) {
+        failures.beginFlush(of: submitter, upToRun: lastID)
         growing = nil
         if isEmpty { finish() } else { flushes.append((lastID, finish)) }
     }
@@ -120,7 +121,7 @@ final class Deliveries {
             firstFailure = firstFailure ?? error
             reports.count(.recordsFailed, count)
             if let submitter = run.submitter {
-                failures.add(error, of: submitter, receipt: run.receipt, at: now)
+                failures.add(error, inRun: id, of: submitter, receipt: run.receipt, at: now)
             }
             if run.submitter != nil, now >= nextWarning {
                 nextWarning = now.adding(milliseconds: Self.warningMs)

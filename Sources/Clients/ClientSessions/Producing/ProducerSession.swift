@@ -95,8 +95,7 @@ package final class ProducerSession: ClientSession {
 
     /// Calls `finish` once all earlier records have ended. `takeFailure` then has the result.
     package func flush(for submitter: Submitter, then finish: @escaping () -> Void) {
-        deliveries.failures.beginFlush(of: submitter)
-        deliveries.flush(then: finish)
+        deliveries.flush(for: submitter, then: finish)
     }
     package func cancelFlush(of submitter: Submitter) { deliveries.failures.cancelFlush(of: submitter) }
     package func takeFailure(for submitter: Submitter) -> SessionError? {
@@ -207,7 +206,9 @@ package final class ProducerSession: ClientSession {
             dropRecords(at: now)
             for operation in exchange(&operations, with: []) { operation.finish(.failure(.closed)) }
         }
-        isClosed = isClosing && deliveries.isEmpty && operations.isEmpty
+        isClosed =
+            isClosing && deliveries.isEmpty && operations.isEmpty
+            && (!cluster.hasUnconfirmedSends || now >= givesUpAt)
         if hasEnded || needsStep || isClosing || deliveries.isEmpty || parked.byteCount < parkedBytes {
             for waiter in exchange(&roomWaiters, with: []) { waiter() }
         }

@@ -63,12 +63,21 @@ public final class Producer: Sendable {
 
     /// The result of one submitted record.
     public struct PendingReceipt: Sendable {
-        fileprivate let promise: Promise<StoredRecord>
-        fileprivate let use: ReceiptUse
+        /// Lives as long as the application has a copy of the receipt.
+        fileprivate final class Holder: Sendable {
+            let use: ReceiptUse = ReceiptUse()
+
+            deinit { use.release() }
+        }
+
+        fileprivate let promise: Promise<StoredRecord> = Promise()
+        fileprivate let holder: Holder = Holder()
+        fileprivate var use: ReceiptUse { holder.use }
 
         /// Waits for the acknowledgement, or throws the record's failure.
         public var value: DeliveryReceipt {
             get async throws {
+                defer { extendLifetime(holder) }
                 use.beginWait()
                 do { return DeliveryReceipt(try await promise.copy().value()) } catch let error
                     as CancellationError
@@ -154,15 +163,15 @@ public final class Producer: Sendable {
     public nonisolated(nonsending) func submitWithReceipt(_ record: ProducerRecord) async throws
         -> PendingReceipt
     {
-        let receipt = PendingReceipt(promise: Promise(), use: ReceiptUse())
+        let receipt = PendingReceipt()
         try await add(record, in: nil, isSubmitted: true, receipt: receipt.promise, use: receipt.use)
         return receipt
     }
 
     /// Waits until all earlier records are acknowledged or have failed.
-    /// - Throws: if a record has failed that this task has submitted since its last flush. If nobody waits for
-    ///   another task's failure, in a flush or through a receipt, one flush throws that too. So among tasks that
-    ///   share a producer, use receipts to learn about the records of child tasks.
+    /// - Throws: if a record has failed that this task has submitted since its last flush. Another task's failure
+    ///   counts only if that task is not in a flush, and nobody has the record's receipt. Then the flushes that are waiting
+    ///   for the record throw it, or else the next one. So tasks that share a producer should use receipts.
     public func flush() async throws {
         let flushed: Promise<Void> = thread.start { session, finish in
             if session.isClosing { return finish(.failure(.closed)) }

@@ -44,13 +44,33 @@ final class ProducerSessionTests {
     }
 
     @Test(arguments: [false, true])
-    func `a failure that is awaited through its receipt fails no other flush`(isCancelled: Bool) throws {
+    func `a failure fails another flush only if its receipt is released unread`(isRead: Bool) throws {
         world.broker.refusals = [.invalidRecord]
         let receipt = ReceiptUse()
-        try submit(as: "first", receipt: receipt)
+        try submit(as: "first", count: 100, receipt: receipt)
+        #expect(!flushFails(in: "second"))
         receipt.beginWait()
-        if isCancelled { receipt.cancelWait() }
-        #expect(flushFails(in: "second") == isCancelled && flushFails(in: "first"))
+        if !isRead { receipt.cancelWait() }
+        receipt.release()
+        #expect(flushFails(in: "second") == !isRead && flushFails(in: "first"))
+    }
+
+    @Test func `a failure without an owner fails each flush that waits for its record, and no later one`()
+        throws
+    {
+        world.broker.refusals = [.invalidRecord]
+        world.use { session, now in
+            session.flush(for: Submitter("earlier")) {}
+            for number in 0..<3 {
+                _ = session.append(
+                    RecordToSend(value: [], timestamp: 0), to: "t",
+                    from: Submitter("parent \(number)"), at: now)
+                session.flush(for: Submitter("child \(number)")) {}
+            }
+        }
+        try submit(as: "task", count: 0)
+        #expect((0..<3).allSatisfy { flushFails(in: "child \($0)") })
+        #expect(!flushFails(in: "earlier") && !flushFails(in: "later"))
     }
 
     @Test func `a failure is left to its submitter while that flushes`() throws {
