@@ -5,6 +5,7 @@ import Vocabulary
 extension Cluster {
     mutating func enqueue(_ item: Queued, to target: Target, at now: Instant) {
         let place = resolve(target, at: now)
+        if !item.call.expectsReply { unconfirmed.insert(place) }
         if let id = peers[place]?.link, !links[id]!.awaitsBroker { links[id]!.heardAt = now }
         if let id = peers[place]?.link, let frame = links[id]!.reauthenticate(ifDueAt: now, deadline: item.deadline) {
             effects.append(.send(id, frame))
@@ -35,6 +36,7 @@ extension Cluster {
         do throws(ClientError) {
             effects.append(
                 .send(id, try links[id]!.encode(item.call, token: item.token, deadline: item.deadline)))
+            if !item.call.expectsReply { sentTokens?.append(item.token) }
         } catch {
             fail(item.token, error)
         }
@@ -45,6 +47,8 @@ extension Cluster {
             metadata.isAsking = false
             metadata.isWanted = true
             metadata.failures += 1
+        } else if token == Self.confirmationToken {
+            confirmationCount -= 1
         } else if token >= Self.firstCallToken {
             if awaited.remove(token) != nil { results[token] = .failure(error) }
         } else {

@@ -99,6 +99,11 @@ package struct Cluster: Sendable {
 
     var effects: [LinkEffect] = []
     var failures: [Failure] = []
+    /// The tokens of the calls without a response that have gone to a connection. Nil if the owner does not take them.
+    var sentTokens: [Int]?
+    /// They got calls without a response since the last `confirmSends`.
+    var unconfirmed: Set<Target> = []
+    var confirmationCount: Int = 0
     var links: [LinkID: Link] = [:]
     var owners: [LinkID: Target] = [:]
     var peers: [Target: Peer] = [:]
@@ -124,6 +129,7 @@ package struct Cluster: Sendable {
         var failures = 0
     }
     static let metadataToken = -2
+    static let confirmationToken = -3
     static let firstCallToken: Int = 1 << 60
 
     package init(_ settings: Settings) {
@@ -171,6 +177,17 @@ package struct Cluster: Sendable {
         awaited.insert(lastCall)
         send(call, to: target, token: lastCall, at: now)
         return lastCall
+    }
+
+    /// Produce requests with acks=0 would be lost with the socket's buffer if the process ended now.
+    package var hasUnconfirmedSends: Bool { !unconfirmed.isEmpty || confirmationCount > 0 }
+
+    /// Follows them with a request whose response shows that the broker has read them.
+    package mutating func confirmSends(at now: Instant) {
+        for target in exchange(&unconfirmed, with: []).sorted(by: { $0.broker ?? .none < $1.broker ?? .none }) {
+            confirmationCount += 1
+            send(MessageCall(ApiVersionsRequest(), versionMax: 0), to: target, token: Self.confirmationToken, at: now)
+        }
     }
 
     package mutating func takeResult(_ token: Int) -> Result<Response, ClientError>? { results.removeValue(forKey: token) }
@@ -243,6 +260,9 @@ package struct Cluster: Sendable {
                 return nil
             case Self.metadataToken:
                 try takeMetadata(frame, bodyAt: bodyAt, version: waiting.version, on: id, at: now)
+                return nil
+            case Self.confirmationToken:
+                confirmationCount -= 1
                 return nil
             case Self.firstCallToken...:
                 if awaited.remove(waiting.token) != nil {

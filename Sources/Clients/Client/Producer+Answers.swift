@@ -31,6 +31,10 @@ extension Producer {
         if refresh { effects.append(.refreshMetadata) }
     }
 
+    mutating func sent(_ token: Int, _ effects: inout [Effect]) {
+        for (index, serial) in close(token)?.batches ?? [] { finish(index, serial, offset: -1, error: nil, &effects) }
+    }
+
     mutating func failed(_ token: Int, _ error: ClientError, _ effects: inout [Effect], at now: Instant) {
         guard let request = close(token) else { return }
         for (index, serial) in request.batches { settle(index, serial, error, &effects, at: now) }

@@ -61,12 +61,8 @@ extension Producer {
         }
         guard !batches.isEmpty else { return nil }
         lastToken += 1
-        if settings.acks == 0 {
-            for (index, serial) in batches { finish(index, serial, offset: -1, error: nil, &effects) }
-        } else {
-            requests[lastToken] = Request(broker: broker, batches: batches)
-            inFlightOf[broker, default: 0] += 1
-        }
+        requests[lastToken] = Request(broker: broker, batches: batches)
+        inFlightOf[broker, default: 0] += 1
         // From version 12 on, the leader would add the partition to the transaction itself (KIP-890).
         let call = ProduceCall(
             acks: settings.acks, timeoutMs: Int32(clamping: min(Int64(settings.requestTimeoutMs), settings.deliveryTimeoutMs)), topics: topics,

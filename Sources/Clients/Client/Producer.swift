@@ -41,6 +41,8 @@ package struct Producer {
         case producerID(Int64, epoch: Int16)
         case producerIDRefused(ClientError)
         case answered(token: Int, [Answer])
+        /// With acks=0, the request has gone to an open connection.
+        case sent(token: Int)
         case requestFailed(token: Int, ClientError)
     }
     package enum Effect: Sendable {
@@ -200,6 +202,7 @@ package struct Producer {
         case .producerID(let id, let epoch): identity = .given(id: id, epoch: epoch)
         case .producerIDRefused(let error): identityRefused(error, &effects, at: now)
         case .answered(let token, let answers): answered(token, answers, &effects, at: now)
+        case .sent(let token): sent(token, &effects)
         case .requestFailed(let token, let error): failed(token, error, &effects, at: now)
         }
         expire(&effects, view: view, at: now)

@@ -15,6 +15,7 @@ package struct ProducerClient: ClientMachine {
         var cluster = cluster
         cluster.failsOverEarly = true
         self.cluster = Cluster(cluster)
+        self.cluster.sentTokens = []
         self.producer = Producer(producer)
     }
 
@@ -39,6 +40,7 @@ package struct ProducerClient: ClientMachine {
     /// From now on nothing lingers, until all is sent.
     package mutating func flush(at now: Instant) -> [LinkEffect] {
         advance(.flushed, at: now)
+        if producer.isEmpty { cluster.confirmSends(at: now) }
         return drain(at: now)
     }
 
@@ -65,7 +67,7 @@ package struct ProducerClient: ClientMachine {
         let before = cluster.viewAge
         if let reply = cluster.receive(frame, on: link, at: now) {
             advance(event(of: reply, frame), at: now)
-        } else if cluster.viewAge != before {
+        } else if cluster.viewAge != before || cluster.sentTokens?.isEmpty == false {
             advance(.woke, at: now)
         }
         return drain(at: now)
@@ -97,6 +99,10 @@ package struct ProducerClient: ClientMachine {
                 failure.token == Self.identityToken
                 ? .producerIDRefused(failure.error) : .requestFailed(token: failure.token, failure.error)
             run(producer.step(event, view: cluster.view, at: now), at: now)
+        }
+        while let token = cluster.sentTokens?.first {
+            cluster.sentTokens?.removeFirst()
+            run(producer.step(.sent(token: token), view: cluster.view, at: now), at: now)
         }
     }
 

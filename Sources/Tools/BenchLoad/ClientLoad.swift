@@ -57,7 +57,7 @@ package final class ClientLoad: ProducingLoad {
         }
     }
 
-    package var isDone: Bool { hasSentAll && pending.count == freeIDs.count }
+    package var isDone: Bool { hasSentAll && pending.count == freeIDs.count && !(isSendingNew && cluster.hasUnconfirmedSends) }
     package var scheduledCount: Int { accepted + (stoppedAt.map(due) ?? 0) }
     package var unfinishedCount: Int { pending.count - freeIDs.count + (stoppedAt.map(due) ?? 0) }
     private var hasSentAll: Bool { accepted == limit || stoppedAt.map { !isSendingNew || due(at: $0) == 0 } == true }
@@ -111,7 +111,7 @@ package final class ClientLoad: ProducingLoad {
         } else if due(at: now) > 0 {
             effects.append(.wake(at: now))
         }
-        if hasSentAll, !isFlushed {
+        if hasSentAll, !isFlushed || cluster.hasUnconfirmedSends {
             isFlushed = true
             effects += client.flush(at: now)
         }

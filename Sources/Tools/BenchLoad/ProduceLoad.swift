@@ -73,7 +73,8 @@ package final class ProduceLoad: ProducingLoad {
         if plan.settings.isIdempotent, case .given = identity { return true }
         return !plan.settings.isIdempotent
     }
-    package var isDone: Bool { flights.isEmpty && (recordsLeft == 0 || isAbandoned || stoppedAt != nil && unsentCount == 0) }
+    package var isDone: Bool { hasSentAll && (isAbandoned || !cluster.hasUnconfirmedSends) }
+    private var hasSentAll: Bool { flights.isEmpty && (recordsLeft == 0 || isAbandoned || stoppedAt != nil && unsentCount == 0) }
     package var scheduledCount: Int { lanes.reduce(unsentCount) { $0 + $1.sent } }
     package var unfinishedCount: Int { flights.values.reduce(unsentCount) { $0 + $1.count } }
 
@@ -115,6 +116,7 @@ package final class ProduceLoad: ProducingLoad {
         if lanes.isEmpty { makeLanes() }
         if !lanes.isEmpty { identify(at: now) }
         if startedAt != nil, isReady, !isAbandoned { pump(at: now) }
+        if cluster.hasUnconfirmedSends, hasSentAll { cluster.confirmSends(at: now) }
         var effects = cluster.takeEffects(at: now)
         if let end = pauses.values.min() { effects.append(.wake(at: end)) }
         if let due = nextDue(at: now) { effects.append(.wake(at: due)) }

@@ -1,11 +1,12 @@
 package import Client
 package import ClientSessions
+import Glibc
 package import TLS
 import Vocabulary
 
 /// Reads lines as fast as the producer takes them, until both are done.
 package final class ProduceLoop {
-    package enum SendError: Error { case unreachable(String), unknownPartition(Int32) }
+    package enum SendError: Error { case unknownPartition(Int32) }
 
     package let driver: SocketDriver<ProducerSession>
     package let session: ProducerSession
@@ -17,7 +18,13 @@ package final class ProduceLoop {
     package private(set) var delivered = 0
     package private(set) var deliveredBytes = 0
     package private(set) var failed = 0
+    /// Of the failed records, those that a broker may have stored.
+    package private(set) var inDoubt = 0
     private var isWatching = false
+    /// After an interrupt: when reading ends, and when it ends unless more input arrives.
+    private var readEnds: (latest: Instant, ifQuiet: Instant)?
+    private static let graceMs: Int64 = 3000
+    private static let quietMs: Int64 = 500
     private var isUnauthorized = false
 
     /// Consecutive failures with one cause, which share a message.
@@ -40,22 +47,32 @@ package final class ProduceLoop {
     package func sendInput() throws(SendError) {
         defer { input.rejects?.rejectRemaining() }
         var inputIsReady = false
-        while !(input.lines.isAtEnd && waiting == nil), !driver.isInterrupted, !isRefused, input.rejects?.failure == nil {
+        while !(input.lines.isAtEnd && waiting == nil), !hasGivenUpReading(), !isRefused, input.rejects?.failure == nil {
             if inputIsReady { input.fill() }
+            if inputIsReady || waiting != nil { readEnds?.ifQuiet = now().adding(milliseconds: Self.quietMs) }
             let isFull = try offer()
             collect()
             if isRefused || (input.lines.isAtEnd && !isFull) { continue }
             setWatching(!isFull)
             // A regular file cannot be watched, and need not be: it is always ready.
             inputIsReady = !isFull && !isWatching
-            driver.turn(until: inputIsReady ? now() : .distantFuture)
+            driver.turn(until: inputIsReady ? now() : readEnds.map { isFull ? $0.latest : min($0.latest, $0.ifQuiet) } ?? .distantFuture)
             if isWatching, driver.readable.contains(0) { inputIsReady = true }
-            if let reason = session.cluster.unreachable, delivered == 0, accepted == 0 {
-                throw .unreachable(reason)
-            }
         }
         setWatching(false)
         finish()
+    }
+
+    /// Control-C also ends the writer of a pipe, which may count the pipe's contents as done. So those are still read.
+    private func hasGivenUpReading() -> Bool {
+        guard driver.isInterrupted else { return false }
+        var status = stat()
+        guard fstat(STDIN_FILENO, &status) == 0, status.st_mode & S_IFMT == S_IFIFO else { return true }
+        let ends = readEnds ?? (now().adding(milliseconds: Self.graceMs), now().adding(milliseconds: Self.quietMs))
+        readEnds = ends
+        guard now() >= ends.latest || driver.interruptCount > 1 else { return now() >= ends.ifQuiet && waiting == nil }
+        complain("warning: interrupted after line \(input.lines.number - (waiting == nil ? 0 : 1)); the rest of standard input was not sent")
+        return true
     }
 
     /// - Returns: whether the producer takes no more for now.
@@ -95,6 +112,7 @@ package final class ProduceLoop {
         }
         input.rejects?.finish(line, isRejected: true)
         failed += 1
+        if case .partition(_, let cause) = error, cause.isInDoubt { inDoubt += 1 }
         // An invalid record needs its line number, while a failed batch has too many.
         if case .partition(_, .broker(.invalidRecord, _)) = error, failures?.last != line - 1 { collect() }
         if failures?.error != error { collect() }
@@ -117,16 +135,17 @@ package final class ProduceLoop {
         if case .broker(let code, _) = error, [.topicAuthorizationFailed, .clusterAuthorizationFailed].contains(code) { isUnauthorized = true }
     }
 
-    private func finish() {
+    /// Waits for the records that were accepted.
+    package func finish() {
         driver.with(0) { session, _ in session.close(by: .distantFuture) }
         // Who was interrupted waits a moment for what is under way, and not for a broker that may never come back.
         var giveUpAt = Instant.distantFuture
-        while !session.isIdle, now() < giveUpAt, !cannotConnect {
-            if driver.isInterrupted, giveUpAt == .distantFuture { giveUpAt = now().adding(milliseconds: 3000) }
+        while !session.isClosed, now() < giveUpAt, !cannotConnect {
+            if driver.isInterrupted, giveUpAt == .distantFuture { giveUpAt = now().adding(milliseconds: Self.graceMs) }
             driver.turn(until: giveUpAt)
             collect()
         }
         collect()
-        if !session.isIdle { failed = accepted - delivered }
+        if !session.isIdle { (inDoubt, failed) = (inDoubt + accepted - delivered - failed, accepted - delivered) }
     }
 }

@@ -14,12 +14,15 @@ extension ProduceLoop {
         try waitForTopic()
         do { try sendInput() } catch {
             switch error {
-            case .unreachable(let reason): throw Failure.unavailable(reason)
             case .unknownPartition(let partition):
                 complain(
                     "error: topic \(topic) \(partition == -1 && session.cluster.view.topics[topic]?.partitions.isEmpty != false ? "was deleted" : "has no partition \(partition)")"
                 )
-                driver.with(0) { session, _ in session.close(by: .distantFuture) }
+                driver.with(0) { session, _ in
+                    session.close(by: now().adding(milliseconds: Self.placeTimeoutMs))
+                }
+                finish()
+                try report(isAcknowledged: isAcknowledged, quiet: quiet || delivered == 0)
                 throw ExitCode.failure
             }
         }
@@ -79,6 +82,9 @@ extension ProduceLoop {
             let (did, how) = isAcknowledged ? ("delivered", "") : ("sent", ", unacknowledged")
             let records = count(delivered, "record")
             complain("\(records) \(did) to \(topic) (\(deliveredBytes) bytes)\(how), \(bad) not \(did)")
+        }
+        if inDoubt > 0 {
+            complain("warning: \(inDoubt) of those got no response, and may have been written all the same")
         }
         if bad > 0 || refusal != nil || input.lines.failure != nil { throw ExitCode.failure }
         if driver.isInterrupted { throw ExitCode(130) }
