@@ -86,7 +86,10 @@ struct BenchConsume: ParsableCommand {
     }
 
     func run() throws {
-        let names = try topics.prepare(connection)
+        var topics = topics
+        // This command deletes nothing, least of all the records that it is to read.
+        topics.deleteTopic = false
+        let names = try topics.prepare(connection, replaces: false)
         let (meter, phases) = (BenchMeter(reportsReads: true), timing.phases(defaultMs: nil))
         meter.readsLeft = timing.records ?? .max
         let loads = try consuming.loads(connection, names, start: .beginning, rewinds: timing.duration != nil, share: GeneratorShare(), meter: meter)

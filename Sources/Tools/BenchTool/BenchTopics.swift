@@ -30,7 +30,7 @@ struct BenchTopics: ParsableArguments {
     @Flag(help: "Create topics with new names, and delete them afterwards. --topic is their prefix.") var temporaryTopic = false
     @Flag(help: "Create the topics first. Deletes existing topics with the same names; at a terminal, it asks first.") var createTopic = false
     @Flag(help: "Delete the topics afterwards.") var deleteTopic = false
-    @Flag(help: "Do not ask before --create-topic deletes a topic.") var yes = false
+    @Flag(help: "Do not ask before --create-topic or --delete-topic deletes an existing topic.") var yes = false
 
     mutating func validate() throws {
         if temporaryTopic { (createTopic, deleteTopic) = (true, true) }
@@ -63,12 +63,16 @@ struct BenchTopics: ParsableArguments {
     /// - Parameter didCreate: called once topics exist that a later failure would leave behind.
     func prepare(_ connection: ConnectionOptions, replaces: Bool = true, didCreate: () -> Void = {}) throws -> [String] {
         let session = try AdminSession(connection)
-        if createTopic {
-            if replaces, !yes, Confirmation.isTyped {
-                let view = try session.refresh(topics: names)
-                let existing = names.filter { view.topics[$0]?.partitions.isEmpty == false }
-                if !existing.isEmpty { try connection.target().confirm("--create-topic deletes \(existing.count == 1 ? "the topic \(existing[0])" : "\(existing.count) of the topics \(summary)")") }
+        let flag: String? = createTopic && replaces ? "--create-topic" : deleteTopic && !temporaryTopic ? "--delete-topic" : nil
+        if let flag {
+            let view = try session.refresh(topics: names)
+            let existing = names.filter { view.topics[$0]?.partitions.isEmpty == false }
+            if !existing.isEmpty, createTopic, replaces { try validateCreation(session) }
+            if !existing.isEmpty, !yes, Confirmation.isTyped {
+                try connection.target().confirm("\(flag) deletes \(existing.count == 1 ? "the topic \(existing[0])" : "\(existing.count) of the topics \(summary)")")
             }
+        }
+        if createTopic {
             for name in replaces ? try delete(session) : [] { complain("warning: --create-topic deleted the existing topic \(name)") }
             for batch in batches { try create(batch, session, replaces: replaces, didCreate) }
         }
@@ -96,6 +100,18 @@ struct BenchTopics: ParsableArguments {
             try session.pause()
         }
         throw Failure.failed("some partitions have no leader; run 'needletail cluster status'")
+    }
+
+    /// A mistake in the options must not cost the existing topic. ACLs may allow no other name, which proves nothing.
+    private func validateCreation(_ session: AdminSession) throws {
+        let request = AdminRequests.createTopics(
+            ["\(prefix.prefix(200))-\(String(UInt32.random(in: 0 ... .max), radix: 36))"], partitions: partitions, replicationFactor: replicationFactor,
+            configs: topicConfig.map { (name: $0.name, value: $0.value) }, validateOnly: true)
+        for result in try session.call(request).topics {
+            let code = ErrorCode.of(result.errorCode)
+            guard [.invalidConfig, .invalidReplicationFactor].contains(code) else { continue }
+            throw Failure.failed("topic \(names[0]): \(brokerProblem(code, result.errorMessage))")
+        }
     }
 
     /// Kafka's controller refuses a request that needs more than 10,000 metadata records.

@@ -28,7 +28,7 @@ class Shape:
     def __init__(self, name: str, duration: str = "", warmup: str = "", percent: float = 100) -> None:
         lines = [line.partition("#")[0].strip() for line in (SCENARIOS / f"shape-{name}.conf").read_text().splitlines()]
         lines += [f"{option}={value}" for option, value in (("duration", duration), ("warmup", warmup)) if value]
-        values, skipped = pairs([line for line in lines if "=" in line]), ("command=", "create-topic", "delete-topic")
+        values, skipped = pairs([line for line in lines if "=" in line]), ("command=", "temporary-topic")
         self.name, self.partitions, self.rate = name, int(values["partitions"]), values.get("rate")
         if self.rate and percent != 100:
             digits = self.rate.rstrip(ascii_letters)

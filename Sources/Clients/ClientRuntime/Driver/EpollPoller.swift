@@ -1,13 +1,24 @@
 import CLinux
 @_exported import ClientSockets
 import Glibc
+import Synchronization
 package import TLS
+
+private let countsHangUp: Atomic<Bool> = Atomic(false)
+
+/// For a command that must clean up when its terminal closes. It has no effect under `nohup`.
+package func interruptOnHangUp() {
+    let previous = signal(SIGHUP, SIG_IGN)
+    signal(SIGHUP, previous)
+    countsHangUp.store(previous == nil, ordering: .relaxed)
+}
 
 /// The poller of the tools, which can have thousands of connections. It counts SIGINT and SIGTERM.
 private final class EpollPoller: Poller {
     private(set) var interruptCount: Int = 0
     let epoll: Int32 = nt_epoll_create()
-    private let signals: Int32 = nt_signalfd([SIGINT, SIGTERM], 2)
+    private let signals: Int32 = nt_signalfd(
+        [SIGINT, SIGTERM, SIGHUP], countsHangUp.load(ordering: .relaxed) ? 3 : 2)
     private var ready: [nt_event] = Array(repeating: nt_event(), count: 256)
 
     init() {

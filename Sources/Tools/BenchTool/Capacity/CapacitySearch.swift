@@ -167,6 +167,12 @@ struct CapacitySearch {
 extension CapacitySearch.Outcome {
     var warning: String? {
         guard let rate else { return nil }
+        if let slowest = trials.filter({ $0.isThrottled && $0.problem != nil }).map(\.achieved).min(),
+            rate > 1.2 * slowest
+        {
+            return
+                "a throttled run reached only \(fixed(slowest, 0)) records/s, so this may be the burst that a quota allows; raise --duration"
+        }
         guard let limit = trials.filter({ $0.rate > rate }).min(by: { $0.rate < $1.rate }) else {
             return "the search stopped at --max-rate, so the capacity may be higher"
         }

@@ -4,10 +4,10 @@ import Glibc
 package enum Confirmation {
     package static var hasTerminal: Bool { isatty(STDIN_FILENO) == 1 }
 
-    /// The command was typed at a terminal that would show a question. An interactive shell makes each command the
+    /// The command was typed at a terminal. An interactive shell makes each command the
     /// leader of the foreground process group, while a script's commands stay in the script's group.
     package static var isTyped: Bool {
-        guard hasTerminal, isatty(STDERR_FILENO) == 1 else { return false }
+        guard hasTerminal else { return false }
         if case let group = tcgetpgrp(STDIN_FILENO), group >= 0 { return group == getpid() }
         // Without job control, as under `su -c`, a script shares its terminal with its commands.
         var (own, parents) = (stat(), stat())
@@ -24,7 +24,11 @@ package enum Confirmation {
         pthread_sigmask(SIG_UNBLOCK, &stops, &previous)
         defer { pthread_sigmask(SIG_SETMASK, &previous, nil) }
         fflush(nil)
-        writeAll(STDERR_FILENO, Array(TerminalLine("\(question) Type 'yes' to continue: ").text.utf8))
+        // Standard error may go to a file.
+        let prompt: [UInt8] = Array(TerminalLine("\(question) Type 'yes' to continue: ").text.utf8)
+        if isatty(STDERR_FILENO) == 1 || !isTyped || !writeAll(STDIN_FILENO, prompt) {
+            writeAll(STDERR_FILENO, prompt)
+        }
         guard ["yes", "y"].contains(readLine()?.lowercased()) else {
             throw Failure.failed("not confirmed; nothing was changed")
         }
