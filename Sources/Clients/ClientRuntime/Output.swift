@@ -30,40 +30,63 @@ package struct Output {
     private let isTerminal = isatty(STDOUT_FILENO) == 1
 
     private let waits: Bool
+    private let descriptor: Int32
     private var writtenCount = 0
 
     /// - Parameter waits: false leaves all writing to `writeWithoutWaiting`, for a command that keeps a session alive.
-    package init(waits: Bool = true) { self.waits = waits }
+    package init(waits: Bool = true, to descriptor: Int32 = STDOUT_FILENO) {
+        self.waits = waits
+        self.descriptor = waits ? descriptor : Self.nonblocking[descriptor] ?? descriptor
+    }
+
+    /// A terminal that is ready may have room for only a few bytes. O_NONBLOCK on the inherited descriptor would also
+    /// affect the shell, so the terminal is opened again.
+    private static let nonblocking: [Int32: Int32] = [STDOUT_FILENO, STDERR_FILENO].reduce(into: [:]) {
+        opened, descriptor in
+        let own: Int32 =
+            isatty(descriptor) == 1
+            ? open("/proc/self/fd/\(descriptor)", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) : -1
+        if own >= 0 { opened[descriptor] = own }
+    }
+
+    /// Enlarges a pipe for the pending bytes, if the system allows that.
+    package func makeRoom() {
+        let size: Int32 = fcntl(descriptor, Self.getPipeSize)
+        if size > 0 {
+            _ = fcntl(descriptor, Self.setPipeSize, Int32(clamping: 2 * Int(size) + 2 * pendingCount))
+        }
+    }
 
     package var pendingCount: Int { bytes.count - writtenCount }
 
     /// How many bytes a write can pass without blocking, up to 256 KiB.
     package var room: Int {
-        var (status, poller) = (stat(), pollfd(fd: STDOUT_FILENO, events: Int16(POLLOUT), revents: 0))
-        guard fstat(STDOUT_FILENO, &status) == 0, status.st_mode & S_IFMT != S_IFREG else {
+        var (status, poller) = (stat(), pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0))
+        guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT != S_IFREG else {
             return Self.roomMax
         }
         guard poll(&poller, 1, 0) > 0 else { return 0 }
         var queued: Int32 = 0
-        guard status.st_mode & S_IFMT == S_IFIFO, ioctl(STDOUT_FILENO, UInt(FIONREAD), &queued) == 0 else {
+        guard status.st_mode & S_IFMT == S_IFIFO, ioctl(descriptor, UInt(FIONREAD), &queued) == 0 else {
             return Int(PIPE_BUF)
         }
         // A pipe holds whole pages, which may be half empty.
-        let size = Int(fcntl(STDOUT_FILENO, Self.getPipeSize))
+        let size = Int(fcntl(descriptor, Self.getPipeSize))
         return min(
             Self.roomMax, max(Int(PIPE_BUF), queued == 0 ? size : size - 2 * (Int(queued) + Int(PIPE_BUF))))
     }
 
     private static let roomMax = 256 << 10
-    /// F_GETPIPE_SZ, which Glibc does not export.
+    /// F_GETPIPE_SZ and F_SETPIPE_SZ, which Glibc does not export.
     private static let getPipeSize: Int32 = 1032
+    private static let setPipeSize: Int32 = 1031
 
     /// - Returns: whether it has written anything.
     @discardableResult
     package mutating func writeWithoutWaiting() -> Bool {
         let before = pendingCount
         while pendingCount > 0, !isClosed, case let limit = min(room, pendingCount), limit > 0 {
-            let count = bytes.withUnsafeBytes { write(STDOUT_FILENO, $0.baseAddress! + writtenCount, limit) }
+            let count = bytes.withUnsafeBytes { write(descriptor, $0.baseAddress! + writtenCount, limit) }
             if count > 0 {
                 writtenCount += count
             } else if errno == EAGAIN {
@@ -108,7 +131,8 @@ package struct Output {
     }
 
     package mutating func flush() {
-        if !bytes.isEmpty, !isClosed, !writeAll(1, bytes) { didFail() }
+        if !bytes.isEmpty, !isClosed, !writeAll(descriptor, Array(bytes[writtenCount...])) { didFail() }
         bytes.removeAll(keepingCapacity: true)
+        writtenCount = 0
     }
 }

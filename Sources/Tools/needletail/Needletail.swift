@@ -27,6 +27,8 @@ struct Needletail: ParsableCommand {
     }
 
     static func main() {
+        // A socket must not get the number of a closed standard stream. Writes to these fail.
+        for descriptor: Int32 in 0...2 where fcntl(descriptor, F_GETFD) < 0 { _ = open("/dev/null", descriptor == 0 ? O_WRONLY : O_RDONLY) }
         if VersionFlag.isGiven(in: arguments.dropFirst(), root: CommandNode(type: self)) {
             return print("\(String(cString: nt_release_number())) (commit \(String(cString: nt_build_commit())))")
         }

@@ -1,5 +1,7 @@
 """Commands keep their sessions while standard output is full."""
 
+import os
+import pty
 import signal
 import subprocess
 import time
@@ -61,5 +63,55 @@ def test_an_interrupt_ends_a_blocked_member_and_commits_only_what_was_printed(bo
     eventually(lambda: blocked.stdout.peek(1), 30)
     blocked.send_signal(signal.SIGINT)
     assert blocked.wait(30) == 0
-    printed = blocked.stdout.read().decode().split("\n")[:-1]
+    printed = blocked.stdout.read().decode().splitlines()
     assert printed + cli("consume", "t", "--group", "g").stdout.splitlines() == lines
+
+
+def test_a_terminal_that_nobody_reads_blocks_no_interrupt(bootstrap):
+    cli, (terminal, device) = Commands(bootstrap), pty.openpty()
+    cli("produce", "t", stdin="\n".join(["x" * 1000] * 1000))
+    command = [binary(), "consume", "t", "--group", "g", "--follow", "-b", bootstrap]
+    with subprocess.Popen(command, stdout=device, stderr=device) as process:
+        try:
+            assert os.read(terminal, 1)
+            time.sleep(SESSION_SECONDS + 1)
+            assert "Stable" in cli("group", "describe", "g").stdout
+            process.terminate()
+            assert process.wait(30) in (0, 1)
+        finally:
+            process.kill()
+            os.close(terminal)
+            os.close(device)
+
+
+def test_an_export_that_is_interrupted_or_has_no_output_fails(bootstrap):
+    Commands(bootstrap)("produce", "t", stdin="\n".join(["x" * 1000] * 2000))
+    command = [binary(), "consume", "t", "-b", bootstrap]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
+        process.stdout.peek(1)
+        process.terminate()
+        assert process.stdout.read().endswith(b"x\n") and process.wait(30) == 130
+    assert subprocess.run(["sh", "-c", '"$@" >&-', "sh", *command], timeout=30, check=False).returncode == 1
+
+
+def test_an_interrupted_producer_sends_what_its_pipe_still_has(bootstrap):
+    cli = Commands(bootstrap)
+    cli("topic", "create", "t")
+    with subprocess.Popen([binary(), "produce", "t", "-b", bootstrap], stdin=subprocess.PIPE, bufsize=0) as process:
+        process.stdin.write(b"first\n")
+        eventually(lambda: cli("consume", "t").stdout, 30)
+        process.send_signal(signal.SIGSTOP)
+        process.stdin.write((b"x" * 99 + b"\n") * 600)
+        process.stdin.close()
+        for number in signal.SIGINT, signal.SIGCONT:
+            process.send_signal(number)
+        assert process.wait(30) == 130
+    assert len(cli("consume", "t").stdout.splitlines()) == 601
+
+
+@pytest.mark.parametrize("count", [1, 50_000])
+def test_unacknowledged_records_reach_the_broker_before_the_command_ends(bootstrap, count):
+    cli = Commands(bootstrap)
+    cli("produce", "t", "--acks", 0, stdin=("x" * 99 + "\n") * count)
+    cli("bench", "produce", "--topic", "t", "--acks", 0, "--rate", "100k", "--records", 10)
+    eventually(lambda: len(cli("consume", "t", "--format", "json").stdout.splitlines()) == count + 10, 30)

@@ -63,6 +63,7 @@ package final class RecordPrinter {
     /// - Returns: whether all records that were read are printed.
     @discardableResult
     package func writePending(of session: ConsumerSession) -> Bool {
+        if output.pendingCount == 0 { PendingWarnings.write() }
         // Output that moves shows that the application is not stuck.
         if output.writeWithoutWaiting() { session.endWait(at: now()) }
         isBlocked = output.pendingCount > 0

@@ -28,7 +28,9 @@ final class Consumption {
     private var group: String { options.group ?? "" }
     private var timeoutMs: Int64 { options.connection.requestTimeout }
 
-    func run() throws {
+    func run() throws { try PendingWarnings.collect(during: consume, waits: { !driver.isInterrupted }) }
+
+    private func consume() throws {
         let outcome = Result { try read() }
         finishOutput()
         let isHurried = driver.isInterrupted || (try? outcome.get()) == nil
@@ -53,7 +55,14 @@ final class Consumption {
         if let problem = printer.output.problem {
             throw Failure.failed("cannot write to standard output: \(problem)")
         }
-        if !failures.isEmpty { throw ExitCode.failure }
+        if printer.output.pendingCount > 0 {
+            complain(
+                "error: standard output took only a part of the last record, which does not count as read")
+        }
+        if !failures.isEmpty || printer.output.pendingCount > 0 { throw ExitCode.failure }
+        if driver.isInterrupted, !options.follow, !printer.isStopped, !session.isFinished {
+            throw ExitCode(130)
+        }
     }
 
     private func read() throws {
@@ -84,6 +93,10 @@ final class Consumption {
             if driver.isInterrupted { deadline = min(deadline, now().adding(milliseconds: Self.graceMs)) }
             driver.awaitingOutput { driver.turn(until: deadline) }
         }
+        // The reader could take a part of a record for all of it.
+        guard printer.output.pendingCount > 0 else { return }
+        printer.output.makeRoom()
+        printer.writePending(of: session)
     }
 
     private func checkAssignment() {

@@ -28,7 +28,9 @@ struct ZnodeWatch: ParsableCommand {
         if let count, count < 1 { throw ValidationError("--count must be at least 1.") }
     }
 
-    func run() throws {
+    func run() throws { try PendingWarnings.collect(during: watch, waits: { false }) }
+
+    private func watch() throws {
         let session = try ZnodeSession(options)
         defer { session.close() }
         let watch = WatchRequest(path: path, mode: recursive ? .persistentRecursive : .persistent)
@@ -40,9 +42,11 @@ struct ZnodeWatch: ParsableCommand {
         while left > 0 {
             let events = try session.nextEvents()
             if events.isEmpty { return }
+            PendingWarnings.write()
             var output = Output(waits: false)
             for event in events.prefix(left) { output.append(line: line(event)) }
             try session.write(&output)
+            if let problem = output.problem { throw Failure.failed("cannot write to standard output: \(problem)") }
             if output.isClosed { return }
             left -= min(left, events.count)
         }
