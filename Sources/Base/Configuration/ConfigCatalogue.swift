@@ -58,7 +58,12 @@ extension ConfigCatalogue {
 
     /// What to append to the error for an unknown name. Empty without a good guess.
     package func suggestion(for name: String) -> String {
-        let longer: [String] = names.filter { $0.hasPrefix(name + ".") }
+        // A topic's config and its default on the broker differ by that prefix, the unit or the order of the words.
+        func words(_ name: String) -> [String] {
+            name.split(separator: ".").map { ["hours", "minutes"].contains($0) ? "ms" : String($0) }.filter { $0 != "log" }.sorted()
+        }
+        let same: [String] = names.filter { words($0) == words(name) }
+        let longer: [String] = same.isEmpty ? names.filter { $0.hasPrefix(name + ".") } : same
         let guesses: [String] = (1...3).contains(longer.count) ? longer : nearestName(to: name).map { [$0] } ?? []
         return guesses.isEmpty ? "" : "; did you mean \(guesses.map { "'\($0)'" }.joined(separator: " or "))?"
     }

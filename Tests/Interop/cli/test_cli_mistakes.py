@@ -20,6 +20,7 @@ def test_the_spellings_of_other_tools_work(broker, cli, topic):
     for address in ("-b", broker.bootstrap), (f"--bootstrap-server={broker.bootstrap}",):
         assert topic in run(*address, "topic", "list").stdout.split()
     assert cli("consume", "--topic", topic, "--from-beginning", "--max-messages", 1).stdout == "a\n"
+    assert run("topic", "consume", topic, "-n", 1, "--from", "earliest", "--brokers", broker.bootstrap).stdout == "a\n"
     assert [record["value"] for record in cli.objects("consume", topic)] == ["a", "b"]
     assert cli("consume", f"--topic={topic}", "--group", topic).stdout == "a\nb\n"
     assert topic in cli("groups", "--describe", "--group", topic).stdout
@@ -40,6 +41,8 @@ def test_the_spellings_of_other_tools_work(broker, cli, topic):
         ("topic create x --replication 3", "Did you mean '--replication-factor'?"),
         ("cluster transfer-leadership -b x:1", "Give its address with --http"),
         ("znode ls / -b x:1", "Give its address with --zookeeper"),
+        ("group seek g --to start", "'needletail group reset'"),
+        ("topic consume x -o start", "Did you mean '--from'?"),
         ("group reset g --to earliest --execute", "to omit --dry-run"),
     ],
 )
@@ -51,11 +54,18 @@ def test_nothing_is_suggested_for_an_unrelated_option():
     assert "Did you mean" not in run("consume", "x", "--frog-pond", code=64).stderr
 
 
+@pytest.mark.parametrize("name", ["bootstrap.server", "bootstrap", "brokers"])
+def test_a_mistyped_address_is_refused_instead_of_ignored(cli, name):
+    assert "write it as bootstrap.servers" in cli("topic", "list", "-X", f"{name}=127.0.0.1:1", code=1).stderr
+
+
 def test_an_unknown_config_gets_a_suggestion(cli, topic):
     assert "'retention.bytes' or 'retention.ms'" in cli("topic", "create", topic, "-c", "retention=1d", code=1).stderr
     cli("topic", "create", topic)
     assert "'cleanup.policy'" in cli("topic", "alter", topic, "-c", "cleanup.polcy=compact", code=1).stderr
     assert "'segment.bytes'" in cli("config", "unset", "--topic", topic, "segment.byte", code=1).stderr
+    assert "'retention.ms'?" in cli("config", "set", "--topic", topic, "log.retention.hours=7", code=1).stderr
+    assert "'log.retention.ms'" in cli("config", "set", "--cluster", "retention.ms=7d", code=1).stderr
     assert "'balancer.mode'" in cli("config", "set", "--cluster", "balancer.mod=full", code=1).stderr
 
 
@@ -64,6 +74,7 @@ def test_likely_slips_get_a_warning(cli, topic):
     assert "for days, write 7d" in warnings and "min.insync.replicas=4 acts as 1" in warnings
     for words in ("topic", "alter", topic, "-c"), ("config", "set", "--topic", topic):
         assert "write 50GB" in cli(*words, "retention.bytes=50").stderr
+        assert "write 604800s" in cli(*words, "retention.ms=604800").stderr
         assert "acts as 1" in cli(*words, "min.insync.replicas=2").stderr
         assert not cli(*words, "retention.ms=7d").stderr + cli(*words, "segment.ms=700ms").stderr
     assert "write 50MB" in cli("cluster", "rebalance", "--rate", 50, "--dry-run").stderr

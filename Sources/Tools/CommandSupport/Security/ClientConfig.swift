@@ -4,6 +4,7 @@ import Client
 import ClientRuntime
 package import ConfigSources
 package import TLS
+import Vocabulary
 
 /// How the commands connect and authenticate.
 package struct ClientConfig: Sendable {
@@ -153,7 +154,9 @@ package struct ClientConfig: Sendable {
             "this needs \(feature), but security.protocol \(state); set it to \(use), or remove the property")
     }
 
-    /// Refuses security properties that would be ignored. All other properties concern other clients.
+    private static let addressNames: [String] = ["bootstrap.servers", "metadata.broker.list"]
+
+    /// Refuses addresses and security properties that would be ignored. All other properties concern other clients.
     private static func checkNames(_ properties: ClientProperties) throws(SettingsProblem) {
         let prefixes = [
             "security.", "ssl.", "sasl.", "enable.ssl.", "enable.sasl.", "https.", "zookeeper.ssl.",
@@ -162,6 +165,13 @@ package struct ClientConfig: Sendable {
         for entry in properties.entries {
             let canonical = String(entry.name.lowercased().map { $0 == "_" || $0 == "-" ? "." : $0 })
             let isKnown = securityNames.contains(canonical) || canonical == "bootstrap.servers"
+            // The command would otherwise act on the default cluster.
+            if !isKnown, !properties.entries.contains(where: { addressNames.contains($0.name) }),
+                ["bootstrap", "brokers", "broker.list"].contains(canonical)
+                    || Spelling.nearest(to: canonical, in: addressNames, limit: 3) != nil
+            {
+                throw properties.problem(entry.name, "write it as bootstrap.servers")
+            }
             guard isKnown || prefixes.contains(where: canonical.hasPrefix) else { continue }
             if isKnown, canonical != entry.name {
                 throw properties.problem(entry.name, "write it as \(canonical)")
@@ -176,7 +186,10 @@ package struct ClientConfig: Sendable {
             let shown = securityNames.filter(canonical.hasPrefix).max().map { "\($0)..." } ?? entry.name
             throw SettingsProblem(
                 place: properties.place(of: entry),
-                message: "\(shown): this security property is not supported; correct its name, or remove it")
+                message: "\(shown): this security property is not supported; correct its name, or remove it"
+                    + (Spelling.nearest(to: canonical, in: Array(securityNames).sorted(), limit: 2).map {
+                        ". Did you mean '\($0)'?"
+                    } ?? ""))
         }
     }
 }

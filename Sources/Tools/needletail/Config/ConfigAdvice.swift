@@ -22,6 +22,13 @@ enum ConfigAdvice {
     /// A small number without a unit was probably meant as days or gigabytes.
     static func warnOfMissingUnits(in pairs: [ConfigPair]) {
         for pair in pairs where !pair.hadUnit {
+            if pair.name.hasSuffix("retention.ms"), let seconds = Int(pair.value),
+                seconds == 3600 || seconds > 0 && seconds % 86_400 == 0 && seconds % 1000 != 0
+            {
+                complain(
+                    "warning: \(pair.name)=\(seconds) is in milliseconds, which makes \(seconds / 1000) s; for seconds, write \(seconds)s"
+                )
+            }
             guard let number = Int(pair.value), (2..<1000).contains(number) else { continue }
             if durations.contains(where: pair.name.hasSuffix) {
                 complain(
@@ -30,6 +37,11 @@ enum ConfigAdvice {
             } else if pair.name.hasSuffix("retention.bytes") {
                 complain(
                     "warning: \(pair.name)=\(number) means \(number) bytes; for gigabytes, write \(number)GB")
+            } else if ["max.message.bytes", "message.max.bytes", "bytes.per.second"].contains(
+                where: pair.name.hasSuffix)
+            {
+                complain(
+                    "warning: \(pair.name)=\(number) means \(number) bytes; for megabytes, write \(number)MB")
             }
         }
     }

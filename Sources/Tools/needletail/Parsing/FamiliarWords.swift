@@ -2,7 +2,7 @@
 struct FamiliarWords {
     private static let synonyms: [[String]] = [
         ["list", "ls"], ["delete", "remove", "rm"], ["create", "add"], ["describe", "show"],
-        ["status", "health"],
+        ["status", "health", "info"], ["group", "consumer-groups"],
     ]
     /// Each takes a value, and may precede the command.
     private static let connectionOptions: [String] = [
@@ -10,7 +10,10 @@ struct FamiliarWords {
     ]
     private static let consumeOptions: [String: [String]] = [
         "--from-beginning": ["--from", "beginning"], "--json": ["--format", "json"],
-        "--max-messages": ["--count"],
+        "--max-messages": ["--count"], "--num": ["--count"], "-n": ["--count"],
+    ]
+    private static let commonOptions: [String: String] = [
+        "--brokers": "--bootstrap", "--broker-list": "--bootstrap", "--replicas": "--replication-factor",
     ]
 
     private(set) var command: CommandNode
@@ -72,6 +75,14 @@ struct FamiliarWords {
             if let label, word == label, words[(index + 1)...].first?.hasPrefix("-") == false { return [] }
             if let label, word.hasPrefix(label + "="), !word.hasPrefix(label + "=-") {
                 return [String(word.dropFirst(label.count + 1))]
+            }
+            if let ours = Self.commonOptions[word], command.optionNames.contains(ours),
+                !command.optionNames.contains(word)
+            {
+                return [ours]
+            }
+            if command.path == ["consume"], index > words.startIndex, words[index - 1] == "--from" {
+                return [["earliest": "beginning", "start": "beginning", "latest": "end"][word] ?? word]
             }
             return command.path == ["consume"] ? Self.consumeOptions[word] ?? [word] : [word]
         }

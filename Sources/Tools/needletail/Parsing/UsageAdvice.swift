@@ -6,6 +6,13 @@ struct UsageAdvice {
         "--from-beginning": "'consume --from beginning'", "--execute": "to omit --dry-run",
         "--producer.config": "--command-config", "--consumer.config": "--command-config",
         "--allow-principal": "--principal", "--deny-principal": "--principal with --deny",
+        "--reset-offsets": "'needletail group reset'",
+        "--alter": "'needletail config set' or 'needletail topic alter'",
+        "--add-config": "'needletail config set'", "--property": "--format",
+    ]
+    private static let rpkCommands: [String: String] = [
+        "add-partitions": "needletail topic alter", "seek": "needletail group reset",
+        "version": "needletail --version",
     ]
 
     let root: CommandNode
@@ -16,7 +23,9 @@ struct UsageAdvice {
             (["needletail"] + command.path).joined(separator: " "), command.subcommandNames
         )
         let guesses: [String] =
-            Self.nearest(to: word, in: names).map { [parent + " " + $0] } ?? paths(to: word, from: root)
+            Self.rpkCommands[word].map { [$0] } ?? Self.nearest(to: word, in: names).map {
+                [parent + " " + $0]
+            } ?? paths(to: word, from: root)
         let advice: String =
             (1...3).contains(guesses.count)
             ? " Did you mean \(guesses.map { "'\($0)'" }.joined(separator: " or "))?" : ""
@@ -31,6 +40,9 @@ struct UsageAdvice {
         let error: String = "Error: Unknown option '\(word)'"
         if let ours = Self.kafkaOptions[name] {
             return [error, "The equivalent of Kafka's \(name) is \(ours)."]
+        }
+        if ["-o", "--offset"].contains(name), command.path == ["consume"] {
+            return [error + ". Did you mean '--from'?"]
         }
         if ["-b", "--bootstrap", "--bootstrap-server"].contains(name),
             let address = ["--http", "--zookeeper"].first(where: options.contains)
