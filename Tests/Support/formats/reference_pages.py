@@ -41,6 +41,14 @@ def option_row(argument: Node) -> str:
     return "| " + " | ".join(cell.replace("|", r"\|") for cell in cells) + " |"
 
 
+def with_inversions_explained(arguments: list[Node]) -> Iterator[Node]:
+    """The parser gives `--no-X` the help text of `--X`."""
+    names = {name for one in arguments for name in flags(one)}
+    for one in arguments:
+        inverted = [name[3:] for name in flags(one) if name.startswith("no-") and name[3:] in names]
+        yield one | {"abstract": f"The opposite of --{inverted[0]}."} if inverted else one
+
+
 def option_table(rows: list[str]) -> str:
     return "\n".join(["| argument | meaning |", "| --- | --- |", *rows])
 
@@ -52,7 +60,8 @@ def command_section(name: str, command: Node, connection: list[str]) -> Iterator
         yield markdown(paragraph.strip())
     for example in examples:
         yield f"```sh\n{textwrap.dedent(example).strip()}\n```"
-    rows = [option_row(one) for one in command["arguments"] if one["shouldDisplay"] and "help" not in flags(one)]
+    shown = [one for one in command["arguments"] if one["shouldDisplay"] and "help" not in flags(one)]
+    rows = [option_row(one) for one in with_inversions_explained(shown)]
     if set(connection) <= set(rows):
         yield "Takes the [connection options](#connection-options)."
         rows = [row for row in rows if row not in connection]
