@@ -44,14 +44,6 @@ package struct LogGeneration: Equatable, Sendable, CustomStringConvertible {
     /// The part that a restore or a recovery of the cluster changes.
     package var history: String { String(description.prefix { $0 != "/" }) }
 
-    /// Whether a tiered topic can have come from `earlier` to this by an upgrade alone. Between the release that reports
-    /// no generation and `MetadataVersion.lossCounts`, it names the bucket.
-    package func followsByUpgrade(_ earlier: LogGeneration) -> Bool {
-        let plain: LogGeneration = LogGeneration("\(history)/")
-        return history == earlier.history && [self, earlier].contains(plain)
-            && [self, earlier].allSatisfy { $0.isSettled && !$0.hasLostRecords }
-    }
-
     /// False while the event can still cost records.
     package var isSettled: Bool { !description.hasSuffix(Self.unsettledSuffix) }
 }

@@ -35,6 +35,10 @@ final class SourceLossCheck {
         let current: [String: LogGeneration?] = try reports.generations(of: topics.map(\.name))
         let doubted = topics.filter { topic in
             let generation: LogGeneration? = current[topic.name] ?? nil
+            // During a rolling upgrade, a leader may report a generation before this broker does.
+            if generation == nil, topic.sourceConfigs["remote.storage.enable"]?.value == "true" {
+                return true
+            }
             return topic.has(.lostStart) || generation?.hasLostRecords == true
                 || !isCompared(topic, in: generation)
         }
@@ -69,12 +73,7 @@ final class SourceLossCheck {
     }
 
     private func confirmedOffset(_ report: SourceReports.Report, of topic: Topic) -> Int64 {
-        let isTiered: Bool = topic.sourceConfigs["remote.storage.enable"]?.value == "true"
-        let stored: LogGeneration = store.generation(of: topic.target?.id ?? .zero)
-        guard
-            isCompared(topic, in: report.generation)
-                || isTiered && report.generation?.followsByUpgrade(stored) == true
-        else { return 0 }
+        guard isCompared(topic, in: report.generation) else { return 0 }
         if report.generation?.hasLostRecords == true, let offset = report.confirmedStart { return offset }
         // The source may have forgotten a loss that the target has stored.
         return topic.has(.lostStart) ? 0 : report.confirmedStart ?? .max
@@ -114,11 +113,12 @@ final class SourceLossCheck {
             }
             let isComplete = places.allSatisfy { after[$0] != nil }
             if isComplete || !lost.isEmpty { store.set(.lostStart, partitions: lost, of: mirrored) }
-            guard isComplete, lost.isEmpty, let generation = before[places[0]]?.generation,
-                generation.isSettled,
-                places.allSatisfy({
-                    before[$0]?.generation == generation && after[$0]?.generation == generation
-                })
+            let reported: [LogGeneration] = places.flatMap { [before[$0], after[$0]] }.compactMap {
+                $0?.generation
+            }
+            guard isComplete, lost.isEmpty, let generation = reported.first, generation.isSettled,
+                reported.allSatisfy({ $0 == generation }),
+                places.contains(where: { before[$0]?.generation != nil })
             else { continue }
             store.accept(generation, of: mirrored.targetID)
         }

@@ -192,16 +192,6 @@ struct RemoteControllerTests {
         #expect(seen[0] == .initial && seen[1] == seen[2] && Set(seen.map(\.description)).count == 3)
     }
 
-    @Test func `only an upgrade adds or removes a generation's bucket without a loss`() {
-        func follows(_ later: String, _ earlier: String) -> Bool {
-            LogGeneration(later).followsByUpgrade(LogGeneration(earlier))
-        }
-        #expect(follows("/7", "/") && follows("h/", "h/7"))
-        #expect(
-            !follows("/9", "/7") && !follows("/lost-1", "/") && !follows("h/", "/7")
-                && !follows("/7/unsettled", "/"))
-    }
-
     @Test func `a lost segment file changes the log generation of its topic alone`() throws {
         var cluster = try Cluster.tiered(level: .lossCounts)
         for name in ["t", "other"] { try cluster.create(NewTopic(name: name, assignments: [(0, [1])])) }
