@@ -57,7 +57,9 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
                 status: "Failed to start: \(error.problems.map { "\($0)" }.joined(separator: "; "))")
             sink.flush()
             for problem in error.problems { writeLine("needletail: \(problem)", to: STDERR_FILENO) }
-            exit(EXIT_FAILURE)
+            // Exit handlers would free OpenSSL's state under the threads that have started.
+            fflush(nil)
+            _exit(EXIT_FAILURE)
         }
     }
     signals.waitAndStop {
