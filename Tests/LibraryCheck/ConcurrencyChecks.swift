@@ -101,7 +101,11 @@ struct ConcurrencyChecks {
             guard record.offset % 2 == 0 else { return }
             try await attempts.handle(record, for: .milliseconds(5))
             if record.offset == 30, attempts.finished.count(where: { $0 == 30 }) == 1 {
+                consumer.pause([partition])
+                defer { consumer.resume([partition]) }
                 try consumer.seek(partition, to: .offset(30))
+                // As another handler would that gives up a later record.
+                try consumer.seek(partition, to: .offset(31))
             }
             if record.offset == 38 { consumer.shutDownGracefully() }
         }

@@ -34,9 +34,11 @@ extension Cluster {
 
     private mutating func transmit(_ item: Queued, on id: LinkID) {
         do throws(ClientError) {
-            effects.append(
-                .send(id, try links[id]!.encode(item.call, token: item.token, deadline: item.deadline)))
-            if !item.call.expectsReply { sentTokens?.append(item.token) }
+            let frame = try links[id]!.encode(item.call, token: item.token, deadline: item.deadline)
+            effects.append(.send(id, frame))
+            guard !item.call.expectsReply else { return }
+            sentTokens?.append(item.token)
+            unconfirmedBytes += frame.count
         } catch {
             fail(item.token, error)
         }
@@ -48,7 +50,7 @@ extension Cluster {
             metadata.isWanted = true
             metadata.failures += 1
         } else if token == Self.confirmationToken {
-            confirmationCount -= 1
+            (confirmationCount, hasFailedConfirmation) = (confirmationCount - 1, true)
         } else if token >= Self.firstCallToken {
             if awaited.remove(token) != nil { results[token] = .failure(error) }
         } else {

@@ -103,7 +103,9 @@ package struct Cluster: Sendable {
     var sentTokens: [Int]?
     /// They got calls without a response since the last `confirmSends`.
     var unconfirmed: Set<Target> = []
+    var unconfirmedBytes: Int = 0
     var confirmationCount: Int = 0
+    package internal(set) var hasFailedConfirmation: Bool = false
     var links: [LinkID: Link] = [:]
     var owners: [LinkID: Target] = [:]
     var peers: [Target: Peer] = [:]
@@ -184,6 +186,7 @@ package struct Cluster: Sendable {
 
     /// Follows them with a request whose response shows that the broker has read them.
     package mutating func confirmSends(at now: Instant) {
+        unconfirmedBytes = 0
         for target in exchange(&unconfirmed, with: []).sorted(by: { $0.broker ?? .none < $1.broker ?? .none }) {
             confirmationCount += 1
             send(MessageCall(ApiVersionsRequest(), versionMax: 0), to: target, token: Self.confirmationToken, at: now)

@@ -6,6 +6,8 @@ import Wire
 package struct ProducerClient: ClientMachine {
     package var cluster: Cluster
     package var producer: Producer
+    /// With acks=0, sending pauses after so many bytes, until the brokers have read them.
+    package var unconfirmedBytesMax: Int = .max
     private var reports: [Producer.Report] = []
     private var throttledCount: Int = 0
     private var wakes: [LinkEffect] = []
@@ -101,6 +103,10 @@ package struct ProducerClient: ClientMachine {
             run(producer.step(event, view: cluster.view, at: now), at: now)
         }
         while let token = cluster.sentTokens?.first {
+            if cluster.unconfirmedBytes > unconfirmedBytesMax {
+                guard cluster.confirmationCount == 0 else { return }
+                cluster.confirmSends(at: now)
+            }
             cluster.sentTokens?.removeFirst()
             run(producer.step(.sent(token: token), view: cluster.view, at: now), at: now)
         }

@@ -103,6 +103,11 @@ package final class AssignedPartitions {
         return start.value < checkpoint.position.offset
     }
 
+    /// Of several handlers that seek back, the one with the lowest offset wins. The others' records then come again too.
+    package func seekFromHandler(_ place: TopicPartition, to start: ReadStart) {
+        if slots[place]?.isUndoingSeek(to: start) != true { seek(place, to: start) }
+    }
+
     /// The next read prefers another partition.
     package func rotate() {
         guard let first = fetched.first?.slot, fetched.last?.slot !== first || fetched.count > 2 else {

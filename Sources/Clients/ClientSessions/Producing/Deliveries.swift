@@ -43,6 +43,8 @@ final class Deliveries {
     private let reports: SessionReports
     private let timeoutMs: Int64
     private var runs: [Int: Run] = [:]
+    /// By submitter.
+    private var runCounts: [AnyHashable: Int] = [:]
     private var lastID: Int = 0
     /// No earlier run is open.
     private var firstID: Int = 1
@@ -75,13 +77,14 @@ final class Deliveries {
         } else {
             (run, lastID) = (Run(submitter, receipt, finish), id >> Self.slotBits)
             (runs[lastID], growing) = (run, finish == nil ? run : nil)
+            if let submitter { runCounts[submitter.key, default: 0] += 1 }
         }
         run.openCount += 1
         if let tag { run.tags.append(tag) }
     }
 
     func flush(for submitter: Submitter, then finish: @escaping () -> Void) {
-        failures.beginFlush(of: submitter, upToRun: lastID)
+        failures.beginFlush(of: submitter, upToRun: runCounts[submitter.key] == nil ? lastID : 0)
         growing = nil
         if isEmpty { finish() } else { flushes.append((lastID, finish)) }
     }
@@ -138,6 +141,7 @@ final class Deliveries {
         run.openCount -= count
         guard run.openCount == 0 else { return }
         runs[id] = nil
+        if let key = run.submitter?.key { runCounts[key] = runCounts[key].flatMap { $0 > 1 ? $0 - 1 : nil } }
         if run === growing { growing = nil }
         while firstID <= lastID, runs[firstID] == nil { firstID += 1 }
         while let flush = flushes.first, flush.lastID < firstID { flushes.removeFirst().finish() }

@@ -3,7 +3,7 @@ import Vocabulary
 
 /// A task that submits records and flushes. Two objects with equal keys stand for the same task.
 package final class Submitter {
-    fileprivate let key: AnyHashable
+    let key: AnyHashable
 
     package init(_ key: some Hashable) { self.key = key }
 }
@@ -28,8 +28,10 @@ package final class ReceiptUse: Sendable {
 /// Decides which flushes report a failed record, when several tasks share a producer.
 ///
 /// The next flush of the record's submitter always does. A failure has an owner while that flush waits, or while the
-/// application has the record's receipt. Without one, it is also reported by the flushes that were waiting for the
-/// record, since one of them may run in a child task of the submitter. If none was, one later flush reports it, and a close.
+/// application has the record's receipt. Without one, it is also reported by one flush of another task, and by a close.
+///
+/// A flush without open records of its own runs for other tasks, as under a timeout. Each of those reports the failures without
+/// an owner among the records that it waits for.
 struct FlushFailures {
     /// All failures of one submitter since its last flush.
     private struct Failure {
@@ -59,7 +61,7 @@ struct FlushFailures {
     private var failures: [AnyHashable: Failure] = [:]
     /// The submitters whose failures no other flush has reported.
     private var unreported: Set<AnyHashable> = []
-    /// Each with the last run that it waits for, and the first failure without an owner among those.
+    /// Each with the last run that it waits for on behalf of others, and the first failure without an owner among those.
     private var flushing: [AnyHashable: (lastRun: Int, error: SessionError?)] = [:]
     private var lastSerial: Int = 0
     private var prunesAt: Int = countMax
@@ -73,7 +75,7 @@ struct FlushFailures {
         var failure: Failure =
             failures.removeValue(forKey: submitter.key)
             ?? Failure(error: error, serial: lastSerial, keptUntil: now)
-        if unreported.insert(submitter.key).inserted { failure.error = error }
+        if unreported.insert(submitter.key).inserted { (failure.error, failure.receipts) = (error, []) }
         failure.add(receipt)
         failure.keptUntil = now.adding(milliseconds: keptMs)
         failures[submitter.key] = failure

@@ -38,6 +38,7 @@ package final class ProducerSession: ClientSession {
         var settings = settings
         settings.awaitsFirstAcknowledgement = true
         client = ProducerClient(cluster: cluster, producer: settings)
+        client.unconfirmedBytesMax = 512 << 10
         deliveries = Deliveries(timeoutMs: settings.deliveryTimeoutMs, reports)
         self.transactions = transactions.map {
             TransactionClient(id: $0.id, timeoutMs: $0.timeoutMs, retryMs: cluster.requestTimeoutMs)

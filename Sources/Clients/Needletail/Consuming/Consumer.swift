@@ -327,12 +327,16 @@ public final class Consumer: AsyncSequence, Sendable {
     }
 
     /// Continues a partition at another position. If it is not assigned yet, that happens when it is.
+    /// If several handlers of ``run(concurrency:_:)`` seek back, the lowest offset counts.
     public func seek(_ partition: Partition, to position: Position) throws {
         try require(
             thread.read { $0.topics.contains(partition.topic) } && partition.index >= 0,
             "the consumer does not read \(partition)")
         thread.update { session, _ in
-            session.partitions.seek(partition.place, to: position.start)
+            let seek =
+                isConcurrent.load(ordering: .relaxed)
+                ? session.partitions.seekFromHandler : session.partitions.seek
+            seek(partition.place, position.start)
             _ = session.takeFailures()
         }
     }

@@ -38,7 +38,7 @@ final class HandlerPool: @unchecked Sendable {
     ) async throws {
         let watch: Task<Void, any Error> = Task {
             while true {
-                try await Task.sleep(for: limit)
+                try await Task.sleep(for: min(max(limit, .seconds(1)), .seconds(86_400)))
                 warnOfSlowHandlers(reporter)
             }
         }
@@ -46,8 +46,10 @@ final class HandlerPool: @unchecked Sendable {
         let result: Result<Void, any Error> = await Needletail.run(until: stop) {
             try await withThrowingDiscardingTaskGroup { try await read(&$0) }
         }
-        if let failure = thread.read({ _ in failure }) { throw failure }
-        try result.get()
+        // The application may skip the failed record, and must not skip earlier ones that a cancellation has left.
+        let (failure, isSkippable) = thread.read { _ in (self.failure, records.hasFinishedBeforeFailure) }
+        if !isSkippable { try result.get() }
+        if let failure { throw failure }
     }
 
     private func warnOfSlowHandlers(_ reporter: SessionReporter) {

@@ -170,8 +170,8 @@ public final class Producer: Sendable {
 
     /// Waits until all earlier records are acknowledged or have failed.
     /// - Throws: if a record has failed that this task has submitted since its last flush. Another task's failure
-    ///   counts only if that task is not in a flush, and nobody has the record's receipt. Then the flushes that are waiting
-    ///   for the record throw it, or else the next one. So tasks that share a producer should use receipts.
+    ///   counts only if that task is not in a flush, and nobody has the record's receipt. Then one flush throws it, and so does
+    ///   each that waits for the record without having open records itself. So tasks that share a producer should use receipts.
     public func flush() async throws {
         let flushed: Promise<Void> = thread.start { session, finish in
             if session.isClosing { return finish(.failure(.closed)) }

@@ -73,6 +73,21 @@ final class ProducerSessionTests {
         #expect(!flushFails(in: "earlier") && !flushFails(in: "later"))
     }
 
+    @Test func `a failure fails at most one of the flushes that wait for records of their own`() throws {
+        var record = RecordToSend(value: [], timestamp: 0)
+        world.use { session, now in
+            record.partition = 99
+            _ = session.append(record, to: "t", from: Submitter("busy"), at: now)
+            record.partition = 1
+            for number in 0..<50 {
+                _ = session.append(record, to: "t", from: Submitter("task \(number)"), at: now)
+                session.flush(for: Submitter("task \(number)")) {}
+            }
+        }
+        try submit(as: "task", count: 0)
+        #expect((0..<50).count { flushFails(in: "task \($0)") } == 1 && flushFails(in: "busy"))
+    }
+
     @Test func `a failure is left to its submitter while that flushes`() throws {
         world.broker.refusals = [.invalidRecord]
         try submit(as: "first")
