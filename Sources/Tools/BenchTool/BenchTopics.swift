@@ -62,6 +62,7 @@ struct BenchTopics: ParsableArguments {
     /// - Parameter replaces: false keeps existing topics, which another generator may have just created.
     /// - Parameter didCreate: called once topics exist that a later failure would leave behind.
     func prepare(_ connection: ConnectionOptions, replaces: Bool = true, didCreate: () -> Void = {}) throws -> [String] {
+        if deleteTopic { interruptOnHangUp() }
         let session = try AdminSession(connection)
         let flag: String? = createTopic && replaces ? "--create-topic" : deleteTopic && !temporaryTopic ? "--delete-topic" : nil
         if let flag {
@@ -109,7 +110,7 @@ struct BenchTopics: ParsableArguments {
             configs: topicConfig.map { (name: $0.name, value: $0.value) }, validateOnly: true)
         for result in try session.call(request).topics {
             let code = ErrorCode.of(result.errorCode)
-            guard [.invalidConfig, .invalidReplicationFactor].contains(code) else { continue }
+            guard [.invalidConfig, .invalidReplicationFactor, .invalidPartitions, .policyViolation].contains(code) else { continue }
             throw Failure.failed("topic \(names[0]): \(brokerProblem(code, result.errorMessage))")
         }
     }

@@ -101,7 +101,7 @@ def test_an_interrupted_producer_sends_what_its_pipe_still_has(bootstrap):
         process.stdin.write(b"first\n")
         eventually(lambda: cli("consume", "t").stdout, 30)
         process.send_signal(signal.SIGSTOP)
-        process.stdin.write((b"x" * 99 + b"\n") * 600)
+        process.stdin.write((b"x" * 99 + b"\n") * 600 + b"half a li")
         process.stdin.close()
         for number in signal.SIGINT, signal.SIGCONT:
             process.send_signal(number)
@@ -115,3 +115,25 @@ def test_unacknowledged_records_reach_the_broker_before_the_command_ends(bootstr
     cli("produce", "t", "--acks", 0, stdin=("x" * 99 + "\n") * count)
     cli("bench", "produce", "--topic", "t", "--acks", 0, "--rate", "100k", "--records", 10)
     eventually(lambda: len(cli("consume", "t", "--format", "json").stdout.splitlines()) == count + 10, 30)
+
+
+def test_unacknowledged_records_that_a_stalled_broker_has_not_read_are_an_error(make_broker):
+    broker = make_broker()
+    Commands(broker.bootstrap)("topic", "create", "t")
+    command = [binary(), "produce", "t", "--acks=0", "--request-timeout=2000", "-b", broker.bootstrap]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as process:
+        process.stdin.write(b"first\n")
+        eventually(lambda: Commands(broker.bootstrap)("consume", "t").stdout, 30)
+        broker.pause()
+        errors = process.communicate(b"second\n", timeout=60)[1]
+        broker.resume()
+    assert process.returncode == 1 and b"some may be lost" in errors
+
+
+def test_bench_keeps_a_topic_that_it_could_not_create_again(bootstrap):
+    cli = Commands(bootstrap)
+    cli("produce", "t", stdin="kept\n")
+    for mistake in ["--topic-config=retentio.ms=1"], ["--replication-factor=9"], ["--partitions=1000000"]:
+        cli("bench", "produce", "--topic", "t", "--create-topic", "--records", 1, *mistake, code=1)
+    cli("bench", "consume", "--topic", "t", "--create-topic")
+    assert cli("consume", "t").stdout == "kept\n"

@@ -43,9 +43,9 @@ def option_row(argument: Node) -> str:
 
 def with_inversions_explained(arguments: list[Node]) -> Iterator[Node]:
     """The parser gives `--no-X` the help text of `--X`."""
-    names = {name for one in arguments for name in flags(one)}
+    texts = {f"no-{name}": one.get("abstract") for one in arguments for name in flags(one)}
     for one in arguments:
-        inverted = [name[3:] for name in flags(one) if name.startswith("no-") and name[3:] in names]
+        inverted = [name[3:] for name in flags(one) if name in texts and texts[name] == one.get("abstract")]
         yield one | {"abstract": f"The opposite of --{inverted[0]}."} if inverted else one
 
 

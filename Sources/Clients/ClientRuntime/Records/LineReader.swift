@@ -31,7 +31,8 @@ package struct LineReader {
     package init(isRaw: Bool) { self.isRaw = isRaw }
 
     /// Reads what is there, at most 64 KiB.
-    mutating func fill() {
+    /// - Parameter isInterrupted: the writer may have been killed within a line, which is then no record.
+    mutating func fill(isInterrupted: Bool = false) {
         if searched - start > Self.lineBytesMax { (start, isSkippingLongLine) = (searched, true) }
         bytes.removeFirst(start)
         (start, searched) = (0, searched - start)
@@ -41,6 +42,11 @@ package struct LineReader {
         let error = count < 0 ? errno : 0
         bytes.removeLast(Self.readBytes - max(0, count))
         if count == 0 { isAtEnd = true }
+        if isAtEnd, isInterrupted, case let end = bytes.lastIndex(of: Self.lineFeed).map({ $0 + 1 }) ?? 0, end < bytes.count {
+            complain("warning: interrupted within the last line, which was not sent")
+            bytes.removeLast(bytes.count - end)
+            searched = min(searched, end)
+        }
         if ![0, EINTR, EAGAIN].contains(error) { stop("cannot read standard input: \(describe(error))") }
         if number == 0, !isRaw, !isSkippingLongLine { checkEncoding() }
     }

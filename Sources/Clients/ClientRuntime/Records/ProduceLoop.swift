@@ -45,10 +45,15 @@ package final class ProduceLoop {
 
     /// Sends standard input and waits for the delivery reports. The topic's partitions must be known.
     package func sendInput() throws(SendError) {
-        defer { input.rejects?.rejectRemaining() }
+        var deadline: Instant?
+        defer {
+            setWatching(false)
+            finish(by: deadline ?? now().adding(milliseconds: Self.graceMs))
+            input.rejects?.rejectRemaining()
+        }
         var inputIsReady = false
         while !(input.lines.isAtEnd && waiting == nil), !hasGivenUpReading(), !isRefused, input.rejects?.failure == nil {
-            if inputIsReady { input.fill() }
+            if inputIsReady { input.fill(isInterrupted: driver.isInterrupted) }
             if inputIsReady || waiting != nil { readEnds?.ifQuiet = now().adding(milliseconds: Self.quietMs) }
             let isFull = try offer()
             collect()
@@ -59,8 +64,7 @@ package final class ProduceLoop {
             driver.turn(until: inputIsReady ? now() : readEnds.map { isFull ? $0.latest : min($0.latest, $0.ifQuiet) } ?? .distantFuture)
             if isWatching, driver.readable.contains(0) { inputIsReady = true }
         }
-        setWatching(false)
-        finish()
+        deadline = .distantFuture
     }
 
     /// Control-C also ends the writer of a pipe, which may count the pipe's contents as done. So those are still read.
@@ -135,9 +139,8 @@ package final class ProduceLoop {
         if case .broker(let code, _) = error, [.topicAuthorizationFailed, .clusterAuthorizationFailed].contains(code) { isUnauthorized = true }
     }
 
-    /// Waits for the records that were accepted.
-    package func finish() {
-        driver.with(0) { session, _ in session.close(by: .distantFuture) }
+    private func finish(by deadline: Instant) {
+        driver.with(0) { session, _ in session.close(by: deadline) }
         // Who was interrupted waits a moment for what is under way, and not for a broker that may never come back.
         var giveUpAt = Instant.distantFuture
         while !session.isClosed, now() < giveUpAt, !cannotConnect {

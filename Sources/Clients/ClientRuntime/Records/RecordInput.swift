@@ -27,7 +27,7 @@ package struct RecordInput {
         self.partition = partition
     }
 
-    mutating func fill() { lines.fill() }
+    mutating func fill(isInterrupted: Bool) { lines.fill(isInterrupted: isInterrupted) }
 
     /// The record of the next complete line, whose number is then `lines.number`.
     mutating func next(at time: Timestamp) -> RecordToSend? {

@@ -47,7 +47,6 @@ struct Workload {
     /// A failure to delete the topics afterwards is an error in the result.
     func run(_ connection: ConnectionOptions, _ reporting: BenchReporting) throws -> BenchResult {
         try requireResources()
-        if topics.deleteTopic { interruptOnHangUp() }
         let id = share.makeRunID()
         let topics = usesNewTopics ? topics.unique(to: id) : topics
         var result: BenchResult

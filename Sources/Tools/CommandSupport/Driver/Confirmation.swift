@@ -26,9 +26,8 @@ package enum Confirmation {
         fflush(nil)
         // Standard error may go to a file.
         let prompt: [UInt8] = Array(TerminalLine("\(question) Type 'yes' to continue: ").text.utf8)
-        if isatty(STDERR_FILENO) == 1 || !isTyped || !writeAll(STDIN_FILENO, prompt) {
-            writeAll(STDERR_FILENO, prompt)
-        }
+        writeAll(STDERR_FILENO, prompt)
+        if isatty(STDERR_FILENO) != 1, hasTerminal { writeAll(STDIN_FILENO, prompt) }
         guard ["yes", "y"].contains(readLine()?.lowercased()) else {
             throw Failure.failed("not confirmed; nothing was changed")
         }

@@ -18,10 +18,6 @@ extension ProduceLoop {
                 complain(
                     "error: topic \(topic) \(partition == -1 && session.cluster.view.topics[topic]?.partitions.isEmpty != false ? "was deleted" : "has no partition \(partition)")"
                 )
-                driver.with(0) { session, _ in
-                    session.close(by: now().adding(milliseconds: Self.placeTimeoutMs))
-                }
-                finish()
                 try report(isAcknowledged: isAcknowledged, quiet: quiet || delivered == 0)
                 throw ExitCode.failure
             }
@@ -86,7 +82,13 @@ extension ProduceLoop {
         if inDoubt > 0 {
             complain("warning: \(inDoubt) of those got no response, and may have been written all the same")
         }
-        if bad > 0 || refusal != nil || input.lines.failure != nil { throw ExitCode.failure }
+        let isUnconfirmed = session.cluster.hasFailedConfirmation
+        if isUnconfirmed {
+            complain(
+                "error: a broker did not confirm that it has read the records, so some may be lost; use --acks all"
+            )
+        }
+        if bad > 0 || isUnconfirmed || refusal != nil || input.lines.failure != nil { throw ExitCode.failure }
         if driver.isInterrupted { throw ExitCode(130) }
     }
 }
