@@ -2,7 +2,8 @@ import Client
 import ClientSessions
 import Vocabulary
 
-/// A group member whose handlers run concurrently, and finish in any order. Now and then one of them throws.
+/// A group member whose handlers run concurrently, and finish in any order. Now and then one of them throws, or the
+/// run is cancelled.
 final class ConcurrentApplication: Application {
     private typealias Records = ConcurrentRecords<(input: ProcessingLedger.Input, key: UInt8)>
 
@@ -24,7 +25,7 @@ final class ConcurrentApplication: Application {
     func shutDown() { session.close(by: world.now.adding(milliseconds: 5000)) }
 
     func act() -> Bool {
-        if world.workload.once(in: 30) {
+        if world.workload.once(in: 30) || records.failed != nil && !records.isRunning {
             session.partitions.returnUnconfirmed()
             (records, running) = (Records(session.partitions, concurrency: Self.concurrency), [])
         }
@@ -32,7 +33,7 @@ final class ConcurrentApplication: Application {
             finishMost()
             if session.partitions.nextRebalance() == nil {
                 read()
-            } else if !records.isRunning {
+            } else if !records.isRunning, records.failed == nil {
                 session.partitions.finishRebalance()
             }
             startReady()
@@ -44,6 +45,10 @@ final class ConcurrentApplication: Application {
         for job in exchange(&running, with: []).shuffled(using: &world.workload) {
             guard let record = job.record, !world.workload.once(in: 3) else {
                 running.append(job)
+                continue
+            }
+            if world.workload.once(in: 500) {
+                records.fail(job)
                 continue
             }
             workload.read.processed.insert(record.input)
@@ -65,7 +70,7 @@ final class ConcurrentApplication: Application {
     }
 
     private func read() {
-        guard records.room > 0 else { return }
+        guard records.room > 0, records.failed == nil else { return }
         _ = workload.read(session, into: workload.read, atMost: records.room) {
             [self] input, place, checkpoint in
             let key: UInt8 = UInt8(input.offset % 23)

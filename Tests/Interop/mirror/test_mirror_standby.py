@@ -1,11 +1,9 @@
 """A standby keeps what its source loses, has no position ahead of its results, and stores its faults."""
 
 import json
-import re
 import shutil
 import tarfile
 import time
-from pathlib import Path
 
 import pytest
 

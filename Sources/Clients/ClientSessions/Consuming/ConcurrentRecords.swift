@@ -47,8 +47,6 @@ package final class ConcurrentRecords<Record> {
         (self.partitions, self.concurrency) = (partitions, concurrency)
     }
 
-    package var hasFinishedBeforeFailure: Bool { failed.map { unconfirmed[$0.place]?.first === $0 } ?? false }
-
     package var isRunning: Bool { runningCount > 0 }
 
     /// How many records to read. Few wait for their turn, because a rebalance or a shutdown waits for them.

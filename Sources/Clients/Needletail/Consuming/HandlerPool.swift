@@ -18,6 +18,8 @@ final class HandlerPool: @unchecked Sendable {
     private let partitions: AssignedPartitions
     /// That of `ConcurrentRecords.failed`.
     private var failure: (any Error)?
+    /// After a failure, all handlers have returned without being cancelled.
+    private var hasDrained: Bool = false
     /// By job. `isOld` is set by each check for slow handlers.
     private var running: [ObjectIdentifier: (partition: Partition, offset: Int64, isOld: Bool)] = [:]
     /// Completes when the next handler returns.
@@ -47,7 +49,7 @@ final class HandlerPool: @unchecked Sendable {
             try await withThrowingDiscardingTaskGroup { try await read(&$0) }
         }
         // The application may skip the failed record, and must not skip earlier ones that a cancellation has left.
-        let (failure, isSkippable) = thread.read { _ in (self.failure, records.hasFinishedBeforeFailure) }
+        let (failure, isSkippable) = thread.read { _ in (self.failure, hasDrained) }
         if !isSkippable { try result.get() }
         if let failure { throw failure }
     }
@@ -115,7 +117,8 @@ final class HandlerPool: @unchecked Sendable {
                 let successor: Started? = startNext(session)
                 needsStep = session.partitions.takeNeedForStep()
                 progress.take().map(deferred.signal)?()
-                if failure != nil, !records.isRunning { deferred.signal(stop)() }
+                hasDrained = failure != nil && !records.isRunning
+                if hasDrained { deferred.signal(stop)() }
                 return successor
             }
             if needsStep { thread.wake() }
