@@ -1,4 +1,4 @@
-"""Rewrites the generated sections of the performance page. Headings and all other text are written by hand."""
+"""Rewrites the generated sections of the performance page. Headings and all other prose are written by hand."""
 
 import re
 import shutil
@@ -6,12 +6,13 @@ import textwrap
 from pathlib import Path
 from typing import Any
 
-from runner import BENCH, machine
+from runner import BENCH, machine, summary
 from runner.experiment import Experiment, flag
 from runner.run import Run
 from runner.table import number
 
 PAGE = BENCH.parent / "docs/reference/performance.md"
+README = BENCH.parent / "README.md"
 SECTION = re.compile(r"^(<!-- bench/run (\S+) -->\n)(?:(?!<!-- bench/run ).)*?^(?=<!-- end -->)",
                      re.MULTILINE | re.DOTALL)
 
@@ -24,11 +25,23 @@ def section_names(page: Path) -> list[str]:
     return names
 
 
+def sections(text: str) -> dict[str, str]:
+    return {found[2]: found[0] for found in SECTION.finditer(text)}
+
+
 def rewrite(page: Path, name: str, text: str) -> None:
-    draft = page.with_name(f".{page.name}.new")
-    draft.write_text(SECTION.sub(lambda old: f"{old[1]}{text}\n" if old[2] == name else old[0], page.read_text()))
-    shutil.copymode(page, draft)
-    draft.replace(page)
+    """Also updates the page's summary, and its copy in the README."""
+    new = SECTION.sub(lambda old: f"{old[1]}{text}\n" if old[2] == name else old[0], page.read_text())
+    replace(page, summary.replaced(new, sections(new)))
+    if page == PAGE:
+        replace(README, summary.replaced(README.read_text(), sections(new)))
+
+
+def replace(file: Path, text: str) -> None:
+    draft = file.with_name(f".{file.name}.new")
+    draft.write_text(text)
+    shutil.copymode(file, draft)
+    draft.replace(file)
 
 
 def conditions(run: Run, experiment: Experiment, arguments: dict[str, Any]) -> str:

@@ -3,6 +3,7 @@
 import json
 import math
 import os
+import re
 import runpy
 import subprocess
 import sys
@@ -10,7 +11,7 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from runner import command, page
+from runner import command, page, summary
 from runner.experiment import catalog
 from runner.experiments import shapes
 from runner.table import BASELINE, CACHING, KAFKA, Table, median_interval, percentile
@@ -86,6 +87,25 @@ def test_a_section_without_an_end_is_refused(tmp_path):
     (file := tmp_path / "page.md").write_text(PAGE.replace("<!-- end -->\n", "", 1))
     with pytest.raises(ValueError, match="lacks its line"):
         page.section_names(file)
+
+
+def test_the_page_has_one_build_and_its_summary_has_three_rounds():
+    text = page.PAGE.read_text()
+    sections = page.sections(text)
+    builds = [re.search(r"Build: (\S+ \(commit \w+\))", " ".join(each.split()))[1] for each in sections.values()]
+    assert len(set(builds)) == 1
+    rows = summary.table(sections)
+    assert len(rows.splitlines()) == 12 and rows in text and rows in page.README.read_text()
+    assert all(int(re.search(r"--rounds\s+(\d+)", sections[row.section])[1]) >= 3 for row in summary.ROWS)
+
+
+def test_the_summary_marks_the_better_median():
+    shapes = """| case | figure | Needletail | `write.caching` | Kafka |
+| default | MB/s | 1,054 (48.7 to 2,000) | 84.2 | 20 (18.8 to 21.1)† |
+| bulk | MB/s | 102 | 120 | 100 |
+| quiet | p99 ms | 136 (23.1 to 249) | 2.38 | 32.6 |"""
+    figures = [line.split(" | ")[1:] for line in summary.table({"shapes": shapes}).splitlines()[2:]]
+    assert figures == [["**1,054**", "20† |"], ["102", "100 |"], ["136", "**32.6** |"]]
 
 
 def test_every_section_of_the_page_has_an_experiment():

@@ -172,8 +172,8 @@ def tiered_quiet(run: Run, partitions: int = 1000, kib: int = 8, periods: float 
 @experiment(5, {"partitions": 4})
 def tiered_restore(run: Run, partitions: int = 1000, delay_ms: float = 30) -> None:
     """The time of a restore, by the length of the history that slowly written partitions have in the bucket.
-    Time is compressed: the upload interval is 0.2 s, so tails are merged about every 19 s. Both histories include merged
-    objects. Each restore is a dry run on a new broker, which reads and checks all that a restore does.
+    Time is compressed: the upload interval is 0.2 s, so tails are merged about every 19 s. Both histories include
+    merged objects. Each restore is a dry run on a new broker, which reads and checks all that a restore does.
     """
     target, bucket, proxy = on_s3(run, 1, 0)
     target.tool("config set --cluster remote.storage.upload.interval.ms=200")
