@@ -102,6 +102,7 @@ def test_a_real_topic_is_deleted_only_when_confirmed(make_broker, command):
     assert typed(f"{line} --temporary-topic", "n")[0] == 0
     code, shown = typed(f"{line} --create-topic", "n")
     assert code == 1 and "deletes the topic bench" in shown
+    assert "not confirmed" in typed(f"{line} --create-topic 2>&1 | cat", "n")[1]
     assert cli("topic", "list").stdout.split() == ["bench"] and cli("consume", "bench").stdout == "real\n"
     assert typed(f"{line} --create-topic", "yes")[0] == typed(f"{line} --create-topic --yes", "n")[0] == 0
     assert len(cli.records("bench")) == 5

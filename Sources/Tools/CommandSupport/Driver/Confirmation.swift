@@ -15,6 +15,8 @@ package enum Confirmation {
             && own.st_rdev != parents.st_rdev
     }
 
+    package static var showsErrors: Bool { isatty(STDERR_FILENO) == 1 }
+
     /// - Throws: `ExitCode` unless the user types yes.
     package static func require(_ question: String) throws {
         // An open session blocks these signals, and Control-C must end the prompt.
@@ -27,7 +29,7 @@ package enum Confirmation {
         // Standard error may go to a file.
         let prompt: [UInt8] = Array(TerminalLine("\(question) Type 'yes' to continue: ").text.utf8)
         writeAll(STDERR_FILENO, prompt)
-        if isatty(STDERR_FILENO) != 1, hasTerminal { writeAll(STDIN_FILENO, prompt) }
+        if !showsErrors, hasTerminal { writeAll(STDIN_FILENO, prompt) }
         guard ["yes", "y"].contains(readLine()?.lowercased()) else {
             throw Failure.failed("not confirmed; nothing was changed")
         }

@@ -75,7 +75,8 @@ struct TopicDelete: ParsableCommand {
         let unread = try TopicBacklogs(of: names, session)
         let backlogs = unread.backlogs()
         for backlog in backlogs { complain("warning: deleting \(backlog.topic) deletes \(backlog)") }
-        if !yes, Confirmation.isTyped, !backlogs.isEmpty || !unread.isComplete {
+        // A script can look typed under `sudo`, and a person cannot decide without seeing the warnings.
+        if !yes, Confirmation.isTyped, Confirmation.showsErrors, !backlogs.isEmpty || !unread.isComplete {
             try connection.target().confirm("This deletes \(names.joined(separator: ", "))")
         }
         let response = try session.call(AdminRequests.deleteTopics(names), versionMax: 5)
