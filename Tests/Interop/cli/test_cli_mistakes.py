@@ -1,9 +1,11 @@
 """The spellings of other tools, suggestions for typing mistakes, and warnings of slips."""
 
 import json
+import subprocess
 
 import pytest
 
+from Support.broker import binary
 from Support.clients.commands import Commands, run
 
 
@@ -55,8 +57,11 @@ def test_nothing_is_suggested_for_an_unrelated_option():
 
 
 @pytest.mark.parametrize("name", ["bootstrap.server", "bootstrap", "brokers"])
-def test_a_mistyped_address_is_refused_instead_of_ignored(cli, name):
-    assert "write it as bootstrap.servers" in cli("topic", "list", "-X", f"{name}=127.0.0.1:1", code=1).stderr
+def test_a_mistyped_address_is_refused_unless_another_is_given(cli, name):
+    arguments = ["topic", "list", "-X", f"{name}=127.0.0.1:1"]
+    done = subprocess.run([binary(), *arguments], capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 1 and "write it as bootstrap.servers" in done.stderr
+    cli(*arguments)
 
 
 def test_an_unknown_config_gets_a_suggestion(cli, topic):
@@ -78,6 +83,7 @@ def test_likely_slips_get_a_warning(cli, topic):
         assert "acts as 1" in cli(*words, "min.insync.replicas=2").stderr
         assert not cli(*words, "retention.ms=7d").stderr + cli(*words, "segment.ms=700ms").stderr
     assert "write 50MB" in cli("cluster", "rebalance", "--rate", 50, "--dry-run").stderr
+    assert "write 50MB" in cli("quota", "set", "--client-id", topic, "--producer-byte-rate", 50).stderr
 
 
 def test_a_plan_is_printed_as_json(new_cluster):

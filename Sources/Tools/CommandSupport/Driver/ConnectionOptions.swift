@@ -40,7 +40,10 @@ package struct ConnectionOptions: ParsableArguments {
         if bootstrap == nil, let address = try config.profileAddress(.kafka) { return address }
         let configured = try config.load().bootstrap
         let candidates = [bootstrap, config.commandConfig == nil && !config.overridesBootstrap ? nil : configured, Self.environmentBootstrap, configured]
-        return candidates.compactMap { $0 }.first ?? "127.0.0.1:9092"
+        if let address = candidates.compactMap({ $0 }).first { return address }
+        let (client, fallback) = (try config.load(), "127.0.0.1:9092")
+        try Failure.reporting { try client.refuseMistypedAddress(unlessIn: [fallback, "localhost:9092"]) }
+        return fallback
     }
 
     package func target() throws -> TargetCheck { TargetCheck(config, address: try servers()) }

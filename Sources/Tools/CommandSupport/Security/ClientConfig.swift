@@ -154,24 +154,33 @@ package struct ClientConfig: Sendable {
             "this needs \(feature), but security.protocol \(state); set it to \(use), or remove the property")
     }
 
-    private static let addressNames: [String] = ["bootstrap.servers", "metadata.broker.list"]
+    /// Refuses a property that looks meant to name another cluster than the one that the command falls back to.
+    func refuseMistypedAddress(unlessIn fallbacks: [String]) throws(SettingsProblem) {
+        guard let properties else { return }
+        for entry in properties.entries where !fallbacks.contains(entry.value) {
+            let name: String = Self.canonicalName(entry.name)
+            if ["bootstrap", "brokers", "broker.list"].contains(name)
+                || Spelling.nearest(to: name, in: ["bootstrap.servers", "metadata.broker.list"], limit: 3)
+                    != nil
+            {
+                throw properties.problem(entry.name, "write it as bootstrap.servers")
+            }
+        }
+    }
 
-    /// Refuses addresses and security properties that would be ignored. All other properties concern other clients.
+    private static func canonicalName(_ name: String) -> String {
+        String(name.lowercased().map { $0 == "_" || $0 == "-" ? "." : $0 })
+    }
+
+    /// Refuses security properties that would be ignored. All other properties concern other clients.
     private static func checkNames(_ properties: ClientProperties) throws(SettingsProblem) {
         let prefixes = [
             "security.", "ssl.", "sasl.", "enable.ssl.", "enable.sasl.", "https.", "zookeeper.ssl.",
             "zookeeper.sasl.",
         ]
         for entry in properties.entries {
-            let canonical = String(entry.name.lowercased().map { $0 == "_" || $0 == "-" ? "." : $0 })
+            let canonical = canonicalName(entry.name)
             let isKnown = securityNames.contains(canonical) || canonical == "bootstrap.servers"
-            // The command would otherwise act on the default cluster.
-            if !isKnown, !properties.entries.contains(where: { addressNames.contains($0.name) }),
-                ["bootstrap", "brokers", "broker.list"].contains(canonical)
-                    || Spelling.nearest(to: canonical, in: addressNames, limit: 3) != nil
-            {
-                throw properties.problem(entry.name, "write it as bootstrap.servers")
-            }
             guard isKnown || prefixes.contains(where: canonical.hasPrefix) else { continue }
             if isKnown, canonical != entry.name {
                 throw properties.problem(entry.name, "write it as \(canonical)")

@@ -79,6 +79,12 @@ struct QuotaSet: ParsableCommand {
         let session = try QuotaSession(connection)
         let keys = QuotaKey.allCases.filter { values[$0] != nil }
         try session.alter(clients.entity, keys, to: values)
+        for key in [QuotaKey.producerByteRate, .consumerByteRate] {
+            guard let rate = values[key], rate < 1000 else { continue }
+            complain(
+                "warning: \(key.option) is \(Int(rate)) bytes per second; for megabytes, write \(Int(rate))MB"
+            )
+        }
         if json { return print(QuotaSession.Entry(entity: clients.entity, values: values).json) }
         for key in keys {
             print("\(clients.entity): \(key.rawValue)=\(QuotaSession.Entry.text(values[key]))")
