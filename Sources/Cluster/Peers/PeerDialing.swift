@@ -11,6 +11,8 @@ struct PeerDialing {
         case never
     }
 
+    /// This address is retried at least four times a second.
+    var urgent: PeerAddress?
     private var targets = [PeerAddress: (standing: Standing, failures: Int)]()
     private var addresses = [UInt64: PeerAddress]()  // By token.
     private var reasons = [PeerAddress: String]()
@@ -88,7 +90,7 @@ struct PeerDialing {
 
     mutating func retry(_ address: PeerAddress, now: Instant) {
         guard let failures = targets[address]?.failures else { return }
-        let wait = min(Self.backoffMs.upperBound, Self.backoffMs.lowerBound << Int64(min(failures, 10)))
+        let wait = min(address == urgent ? 250 : Self.backoffMs.upperBound, Self.backoffMs.lowerBound << Int64(min(failures, 10)))
         let milliseconds = Int64.random(in: wait / 2...wait, using: &chance)
         targets[address] = (.idle(next: now.adding(milliseconds: milliseconds)), failures + 1)
     }

@@ -54,12 +54,15 @@ package final class PeerLinks {
     private var toldVoters: [PeerAddress] = []
     /// The oldest enrolled node. An early image of it is a sole voter, and stops only when it sees another history.
     private var firstNode: (id: BrokerID, address: PeerAddress)?
+    private var leadingSince: Instant?
     /// Replicas for which there is more than there was room for on the way.
     private var awaitingRoom: Set<ReplicaKey> = []
 
     /// Entries, snapshots and questions wait while so much is on its way to a broker: heartbeats and their answers,
     /// which the quorum lives by, get in line behind it.
     private static let queuedBytesMax = 1 << 20
+    /// A live node reports to the leader at least twice in this time.
+    private static let firstNodeSilenceMs: Int64 = 1000
     /// More voters than any quorum has: what a peer says makes us dial.
     private static let toldVotersMax = 32
 
@@ -89,7 +92,12 @@ package final class PeerLinks {
             targets += toldVoters.filter { !targets.contains($0) && !here.contains($0) }
             if !Canary.ignoresNewAddresses.isChosen { targets += places.filter { !targets.contains($0) } }
         }
-        if leader == me, let firstNode, firstNode.id != me.id, set.voter(firstNode.id) == nil { targets.append(firstNode.address) }
+        leadingSince = leader == me ? leadingSince ?? turn.now.instant : nil
+        dialing.urgent = nil
+        if leader == me, let firstNode, firstNode.id != me.id {
+            if set.voter(firstNode.id) == nil { targets.append(firstNode.address) }
+            dialing.urgent = set.voter(firstNode.id).map(PeerAddress.init) ?? firstNode.address
+        }
         dialing.setTargets(targets, now: turn.now.instant) { address in
             all.first { $0.dialed == address }?.connection.id
         }
@@ -101,8 +109,17 @@ package final class PeerLinks {
             send(.sasl(response), on: link)
             turn.close(link.connection)
         }
+        closeSilentLinkToFirstNode()
         let authenticator = authenticator
         for dial in dialing.takeDue(now: turn.now.instant, tlsListener: { authenticator.outbound(failures: $0).tlsListener }) { turn.emit(.dial(dial)) }
+    }
+
+    /// After a power-off, TCP needs seconds to notice, and an early image of the node may have started by then.
+    private func closeSilentLinkToFirstNode() {
+        guard let leadingSince, let links = firstNode.flatMap({ linksByNode[$0.id] }) else { return }
+        let heard = links.reduce(leadingSince) { max($0, $1.heardAt ?? $0) }
+        guard heard.adding(milliseconds: Self.firstNodeSilenceMs) <= turn.now.instant else { return }
+        for link in links where link.dialed != nil && !link.connection.isClosing { turn.close(link.connection) }
     }
 
     package var nextDial: Instant? { Instant.earliest(dialing.nextDial, failedLogins.first?.due) }

@@ -260,7 +260,7 @@ package final class QuorumMember {
         }
     }
 
-    /// A sole voter may be an old image of the first node. The real leader dials it within a second, which stops it.
+    /// A sole voter may be an old image of the first node. A leader that can reach it dials it within this wait, which stops it.
     func join(_ broker: NewBroker) {
         if replica.wasOutgrown { return replica.stopAsOutgrown() }
         let mayBeOutgrown = replica.voters.keys == [replica.me] && securityImage.nodes.enrollment.isActive

@@ -575,6 +575,29 @@ def test_a_first_node_that_is_rolled_back_stops_although_it_has_no_vote(first, m
     assert first.log().count("needletail ready") == ready_count
 
 
+def test_a_first_node_that_is_rolled_back_just_after_a_power_off_serves_nobody(hosts, machine, tmp_path):
+    first, *others = (machine(*host) for host in zip(hosts.addresses[:3], hosts.prefixes, strict=False))
+    first.run(*first.init_command()).stop()
+    shutil.copytree(first.node, tmp_path / "snapshot")
+    first.start()
+    for other in others:
+        join(other, first)
+    eventually(lambda: first.voters() == [1, 2, 3], 60)
+    ready_count = first.log().count("needletail ready")
+    # Its connections stay silent, as between two retransmissions, while new ones work.
+    for line in subprocess.check_output([*first.prefix, "ss", "-Htn"], text=True).splitlines():
+        own, peer = (address.split(":")[-1] for address in line.split()[3:5])
+        for chain, source, target in ("INPUT", peer, own), ("OUTPUT", own, peer):
+            netns.run(
+                *first.prefix, "iptables", "-A", chain, "-p", "tcp", "--sport", source, "--dport", target, "-j", "DROP"
+            )
+    first.destroy()
+    shutil.copytree(tmp_path / "snapshot", first.node)
+    eventually(lambda: re.search(r"leader [23]\b", others[0].tool("cluster", "status", code=None)), 60)
+    first.run("start", first.config, waits=False)
+    assert first.process.wait(60) == 1 and first.log().count("needletail ready") == ready_count
+
+
 def test_a_name_that_only_the_named_node_can_reach_is_reported(hosts, machine):
     one, two, new = (machine(*host) for host in zip(hosts.addresses[:3], hosts.prefixes, strict=False))
     join(two, one.run(*one.init_command()))
