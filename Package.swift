@@ -169,7 +169,7 @@ let modules: [Module] = [
 
     Module("Clients/Admin", optimize: .off, uses: "Client Messages Records Vocabulary Wire"),
     Module("Clients/Client", optimize: .size, uses: "Authentication Cryptography Messages Records Vocabulary Wire ZooKeeper"),
-    Module("Clients/ClientRuntime", uses: "Admin CJansson CLinux Client ClientSessions ClientSockets JSONValues Messages Records TLS Vocabulary"),
+    Module("Clients/ClientRuntime", uses: "Admin CJansson CLinux Client ClientSessions ClientSockets JSONValues Messages Platform Records TLS Vocabulary"),
     Module("Clients/ClientSessions", optimize: .size, uses: "Admin Client Messages Records Vocabulary Wire ZooKeeper"),
     Module("Clients/ClientSockets", uses: "Admin Client Platform SystemCalls TLS Vocabulary"),
     Module("Clients/Needletail", uses: "Admin Authentication Client ClientSessions ClientSockets Logging Messages Platform Records TLS Vocabulary Wire ZooKeeper"),

@@ -1,11 +1,13 @@
 """Commands keep their sessions while standard output is full."""
 
+import fcntl
 import os
 import pty
 import signal
 import subprocess
 import time
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 
@@ -82,6 +84,21 @@ def test_a_terminal_that_nobody_reads_blocks_no_interrupt(bootstrap):
             process.kill()
             os.close(terminal)
             os.close(device)
+
+
+@pytest.mark.parametrize("command", ["topic list", "cluster status", "topic describe missing"])
+def test_a_signal_ends_a_command_whose_pipe_is_full(bootstrap, command):
+    Commands(bootstrap)("topic", "create", "t")
+    reader, writer = os.pipe()
+    with open(reader, "rb"), open(writer, "wb"):
+        os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
+        with subprocess.Popen([binary(), *command.split(), "-b", bootstrap], stdout=writer, stderr=writer) as process:
+            try:
+                eventually(lambda: "pipe_write" in Path(f"/proc/{process.pid}/wchan").read_text(), 30)
+                process.terminate()
+                assert process.wait(30) == 130
+            finally:
+                process.kill()
 
 
 def test_an_export_that_is_interrupted_or_has_no_output_fails(bootstrap):

@@ -23,6 +23,7 @@ private final class EpollPoller: Poller {
 
     init() {
         nt_ignore_sigpipe()
+        StalledOutput.exitAtInterrupt()
         _ = add(signals, key: .max, writes: false)
     }
 
