@@ -169,8 +169,11 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
         }
         if wait.set.wait !== wait {
             (wait.set.wait, wait.connection.client.delayedRequest) = (wait, wait)
-            loop.timers.cancel(wait.timer)
-            wait.timer = loop.timers.schedule(at: wait.deadline) { [unowned self] in resume(wait) }
+            loop.timers.cancel(wait.timer.take())
+            // An expired timer would end the request with only the partitions that have loaded first.
+            if !isHeld || loop.now < wait.deadline {
+                wait.timer = loop.timers.schedule(at: wait.deadline) { [unowned self] in resume(wait) }
+            }
         }
         if found.awaitsRemote { loop.timers.cancel(wait.recheck.take()) }
         if let time = found.recheckAt, wait.recheck == nil {
