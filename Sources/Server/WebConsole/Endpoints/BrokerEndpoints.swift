@@ -45,7 +45,7 @@ struct BrokerEndpoints {
         try PartitionQueries(call).requireDescribeCluster()
         let rate = call.body["bytesPerSecond"]?.integer
         let intent = BalanceIntent(
-            .drain(id), bytesPerSecond: rate, parallel: Int32(MoveExecutor.parallelMax))
+            .drain(id), bytesPerSecond: rate, parallel: AlterBalanceRequest().parallel)
         let job = try call.admin.job(for: intent) { call.image }
         let plan = try job.preview()
         if let unmet = plan.unmet.first { throw APIError(409, "NO_ELIGIBLE_BROKER", unmet.line + ".") }
