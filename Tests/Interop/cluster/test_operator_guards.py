@@ -62,6 +62,8 @@ def test_a_wait_for_a_sole_replica_ends_with_its_topic(cluster, topic):
     cluster.create(topic, [[2]])
     expect_obstacles(cluster, [2], ["too_few_replicas"])
     expect_obstacles(cluster, [2], [], accept=True)
+    accepted = needletail("cluster", "can-stop", 2, "--accept-unavoidable", "-b", cluster.servers[0].bootstrap)
+    assert accepted.returncode == 0 and topic in accepted.stderr
     assert topic in cluster.tool("cluster", "can-stop", 2, "--wait", "--timeout", "1ms", code=1)
     wait_until_stoppable(cluster.servers[0], 2, after=lambda: cluster.tool("topic", "delete", topic))
 

@@ -66,6 +66,7 @@ struct ClusterCanStop: ParsableCommand {
             print(StopCheck.json(of: found))
         } else if found.isEmpty {
             print("\(checksEach ? "each node" : StopCheck.named(stopping)) can stop")
+            if acceptUnavoidable { warnOfAcceptedOutages(session) }
         } else {
             Self.printObstacles(found)
         }
@@ -103,8 +104,14 @@ struct ClusterCanStop: ParsableCommand {
         }
     }
 
-    private func obstacles(_ session: AdminSession) throws -> [StopCheck.Finding] {
-        let survey = try StopSurvey(session, acceptsUnavoidable: acceptUnavoidable)
+    private func warnOfAcceptedOutages(_ session: AdminSession) {
+        for outage in (try? obstacles(session, isStrict: true)) ?? [] {
+            complain("warning: \(outage.message)")
+        }
+    }
+
+    private func obstacles(_ session: AdminSession, isStrict: Bool = false) throws -> [StopCheck.Finding] {
+        let survey = try StopSurvey(session, acceptsUnavoidable: acceptUnavoidable && !isStrict)
         let check = survey.check
         if let id = check.unknownNode(among: stopping) {
             throw Failure.failed("the cluster has no node \(id); it has \(StopCheck.named(check.nodes))")
