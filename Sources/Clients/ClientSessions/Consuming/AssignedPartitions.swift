@@ -117,7 +117,6 @@ package final class AssignedPartitions {
     }
 
     package var hasPartitions: Bool { !slots.isEmpty }
-    package var holdsRecords: Bool { !held.isEmpty }
 
     /// The records that are not confirmed will be returned again.
     package func returnUnconfirmed() { returnUnconfirmed { _ in true } }
