@@ -99,8 +99,8 @@ package final class ProducerSession: ClientSession {
         deliveries.flush(for: submitter, then: finish)
     }
     package func cancelFlush(of submitter: Submitter) { deliveries.failures.cancelFlush(of: submitter) }
-    package func takeFailure(for submitter: Submitter) -> SessionError? {
-        deliveries.failures.take(for: submitter, isClosed: isClosing)
+    package func takeFailure(for submitter: Submitter, isClose: Bool = false) -> SessionError? {
+        deliveries.failures.take(for: submitter, isClosed: isClose)
     }
 
     /// Flushes, and aborts an open transaction, for whose timeout readers would otherwise wait.

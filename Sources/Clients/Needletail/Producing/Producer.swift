@@ -96,18 +96,14 @@ public final class Producer: Sendable {
         var transactionCount: Int = 0
         /// Of the open transaction.
         var consumer: ObjectIdentifier?
-        /// The submitter holds its task, which keeps another task from getting the address.
-        var last: (address: UInt, submitter: Submitter)?
+        private var last: (taskID: UInt64, submitter: Submitter)?
 
         var current: Submitter {
-            withUnsafeCurrentTask { task in
-                // A task is one reference. Copying it for `==` takes a fifth of a submit's time.
-                let address = withUnsafeBytes(of: task) { $0.load(as: UInt.self) }
-                if let last, last.address == address { return last.submitter }
-                let submitter = Submitter(task)
-                last = (address, submitter)
-                return submitter
-            }
+            let taskID: UInt64 = currentTaskID()
+            if let last, last.taskID == taskID { return last.submitter }
+            let submitter = Submitter(taskID)
+            last = (taskID, submitter)
+            return submitter
         }
     }
 
@@ -142,8 +138,7 @@ public final class Producer: Sendable {
         thread = try SessionThread(
             "nt-producer", ProducerSession(cluster: access.settings, settings, transactions: transactions),
             tls: access.tls,
-            reporter: SessionReporter(configuration), close: { $0.close(by: .distantFuture) },
-            afterEvent: { [callers] session, _ in if session.isIdle { callers.last = nil } })
+            reporter: SessionReporter(configuration), close: { $0.close(by: .distantFuture) })
     }
 
     deinit { thread.abandon() }
@@ -172,27 +167,50 @@ public final class Producer: Sendable {
     /// - Throws: if a record has failed that this task has submitted since its last flush. Another task's failure
     ///   counts only if that task is not in a flush, and nobody has the record's receipt. Then one flush throws it, and so does
     ///   each that waits for the record without having open records itself. So tasks that share a producer should use receipts.
-    public func flush() async throws {
-        let flushed: Promise<Void> = thread.start { session, finish in
+    public func flush() async throws { try await wait(for: startFlush()) }
+
+    /// Like ``flush()``. Prefer it to a flush in a timeout's child task, which does not own this task's records.
+    /// - Throws: also `unavailable` after the timeout. The records are still retried, and a later flush reports them.
+    public func flush(timeout: Duration) async throws {
+        let limit: Int32 = try timeout.milliseconds(of: "timeout")
+        let (flushed, deadline) = (startFlush(), ContinuousClock.now + .milliseconds(limit))
+        try await wait(for: flushed, by: deadline)
+    }
+
+    private func startFlush() -> Promise<Void> {
+        thread.start { session, finish in
             if session.isClosing { return finish(.failure(.closed)) }
             session.flush(for: callers.current) { finish(.success(())) }
         }
-        do { try await flushed.value() } catch {
+    }
+
+    private func wait(for flushed: Promise<Void>, by deadline: ContinuousClock.Instant? = nil) async throws {
+        do {
+            if let deadline {
+                let late = NeedletailError(
+                    .unavailable, "some records were not acknowledged within the timeout")
+                try await flushed.value(by: deadline, orThrow: late)
+            } else {
+                try await flushed.value()
+            }
+        } catch {
             thread.read { $0.cancelFlush(of: callers.current) }
             throw error
         }
-        try throwFailure()
+        try throwFailure(isClose: false)
     }
 
     /// Flushes, and closes the connections. In a cancelled task, it flushes for at most five seconds.
     /// - Throws: like ``flush()``, also for the records that it gives up.
     public func close() async throws {
+        // A flush of another task then leaves this task's failures to it.
+        thread.read { $0.flush(for: callers.current) {} }
         await withTaskCancellationHandler {
             await thread.closeAndWait()
         } onCancel: {
             thread.update { session, _ in session.close(by: now().adding(milliseconds: Self.hurriedMs)) }
         }
-        try throwFailure()
+        try throwFailure(isClose: true)
     }
 
     /// Commits the records that `body` sends, or aborts them if it throws. One transaction runs at a time.
@@ -253,10 +271,9 @@ public final class Producer: Sendable {
         }
     }
 
-    private func throwFailure() throws {
+    private func throwFailure(isClose: Bool) throws {
         try thread.withLock { session, _ in
-            defer { callers.last = nil }
-            if let error = session.takeFailure(for: callers.current) { throw error }
+            if let error = session.takeFailure(for: callers.current, isClose: isClose) { throw error }
         }
     }
 

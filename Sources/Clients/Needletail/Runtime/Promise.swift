@@ -60,12 +60,12 @@ final class Promise<Value: Sendable>: Sendable {
 }
 
 extension Promise<Void> {
-    /// Succeeds by itself at the deadline.
-    func value(by deadline: ContinuousClock.Instant) async throws {
+    /// Completes by itself at the deadline.
+    func value(by deadline: ContinuousClock.Instant, orThrow error: (any Error)? = nil) async throws {
         let timer = Task {
             // A cancelled sleep keeps its memory until its time.
             while .now < deadline { try await Task.sleep(until: min(deadline, .now + .seconds(1))) }
-            succeed(())
+            if let error { fail(error) } else { succeed(()) }
         }
         defer { timer.cancel() }
         try await value()

@@ -103,7 +103,8 @@ final class ProducerSessionTests {
         #expect(flushFails(in: "other"))
         world.now = world.now.adding(milliseconds: 3_600_000)
         world.client.close(by: world.now)
-        #expect(flushFails(in: "parent") && !flushFails(in: "other"))
+        #expect(!flushFails(in: "other"))
+        #expect(world.client.takeFailure(for: Submitter("parent"), isClose: true) != nil)
     }
 
     @Test func `a failure that its submitter has seen concerns no other task`() throws {
