@@ -1,7 +1,7 @@
 import Needletail
 import Synchronization
 
-/// `Consumer.run(concurrency:_:)`.
+/// `Consumer.run(concurrency:_:)`, and tasks that share a producer.
 struct ConcurrencyChecks {
     private final class Handlers: Sendable {
         struct State {
@@ -104,13 +104,96 @@ struct ConcurrencyChecks {
                 consumer.pause([partition])
                 defer { consumer.resume([partition]) }
                 try consumer.seek(partition, to: .offset(30))
-                // As another handler would that gives up a later record.
-                try consumer.seek(partition, to: .offset(31))
             }
             if record.offset == 38 { consumer.shutDownGracefully() }
         }
         try expect(
             attempts.finished,
             Array(stride(from: 8, through: 30, by: 2)) + Array(stride(from: 30, to: 40, by: 2)))
+    }
+
+    /// Record 0 seeks back to itself. Record 5 then does too, and record 6 fails and is skipped.
+    func retries() async throws {
+        let (_, handlers, attempts) = (try await fill(10, keys: 10), Handlers(), Handlers())
+        let (consumer, partition) = (
+            try Consumer(cluster, topics: [name], group: name), Partition(topic: name, index: 0)
+        )
+        while true {
+            do {
+                try await consumer.run(concurrency: 10) { record in
+                    try await attempts.handle(record, for: .zero)
+                    let isFirst = attempts.finished.count { $0 == record.offset } == 1
+                    if record.offset == 0, isFirst {
+                        while attempts.finished.count < 10 { try await Task.sleep(for: .milliseconds(5)) }
+                        consumer.pause([partition])
+                        return try consumer.seek(partition, to: .offset(0))
+                    }
+                    while isFirst, consumer.position(of: partition) != 0 {
+                        try await Task.sleep(for: .milliseconds(5))
+                    }
+                    if record.offset == 5, isFirst { return try consumer.seek(partition, to: .offset(5)) }
+                    if record.offset == 6 {
+                        throw NeedletailError(kind: .refused, description: "a bad record")
+                    }
+                    try await handlers.handle(record, for: .zero)
+                    if record.offset == 9, Set(handlers.finished).count == 9 { consumer.shutDownGracefully() }
+                }
+                break
+            } catch let error as NeedletailError where error.kind == .refused {
+                try consumer.seek(partition, to: .offset(7))
+                try expect(handlers.finished.contains(0) || consumer.position(of: partition) == 0, true)
+                consumer.resume([partition])
+                if Set(handlers.finished).count == 9 { break }
+            }
+        }
+        try expect(Set(handlers.finished), Set(0..<10).subtracting([6]))
+    }
+
+    /// A seek that no handler makes always counts, here to before the group's offset.
+    func seeksFromOutside() async throws {
+        let (_, handlers) = (try await fill(10, keys: 1), Handlers())
+        let first = try Consumer(cluster, topics: [name], group: name)
+        try await first.commit(first.read(5)[4])
+        await first.close()
+        var options = Consumer.Options()
+        options.onRebalance = { (consumer: Consumer, event: Consumer.Rebalance) async throws in
+            guard case .assigned(let partitions) = event else { return }
+            for partition in partitions { try consumer.seek(partition, to: .offset(0)) }
+        }
+        let consumer = try Consumer(cluster, topics: [name], group: name, options: options)
+        try await consumer.run(concurrency: 4) { record in
+            try await handlers.handle(record, for: .zero)
+            if record.offset == 9 { consumer.shutDownGracefully() }
+        }
+        try expect(handlers.finished, Array(0..<10))
+    }
+
+    /// The task of an `async let` is gone long before its record is acknowledged.
+    func shortLivedSubmitters() async throws {
+        let (_, producer, record) = (
+            try await fill(0, keys: 1), try Producer(cluster), ProducerRecord(topic: name, value: "")
+        )
+        for _ in 0..<5000 {
+            try await Task {
+                async let first: Void = producer.submit(record)
+                async let second: Void = producer.submit(record)
+                _ = try await (first, second)
+            }.value
+        }
+        try await producer.flush(timeout: .seconds(60))
+        try await expect(producer.send(record).offset, 10_000)
+    }
+
+    /// Nothing listens at the address.
+    func closesBesideFlush() async throws {
+        var options = Producer.Options()
+        options.deliveryTimeout = .seconds(2)
+        let producer = try Producer(cluster, options: options)
+        try await producer.submit(ProducerRecord(topic: name, value: ""))
+        try await expect(.unavailable) { try await producer.flush(timeout: .milliseconds(10)) }
+        let other = Task { try await producer.flush() }
+        try await Task.sleep(for: .milliseconds(100))
+        try await expect(.unavailable) { try await producer.close() }
+        _ = await other.result
     }
 }

@@ -2,8 +2,8 @@ import Client
 import ClientSessions
 import Vocabulary
 
-/// A group member whose handlers run concurrently, and finish in any order. Now and then one of them throws, or the
-/// run is cancelled.
+/// A group member whose handlers run concurrently, and finish in any order. Now and then one of them seeks back to
+/// its record or throws, or the run is cancelled. Some failed records are skipped.
 final class ConcurrentApplication: Application {
     private typealias Records = ConcurrentRecords<(input: ProcessingLedger.Input, key: UInt8)>
 
@@ -26,7 +26,13 @@ final class ConcurrentApplication: Application {
 
     func act() -> Bool {
         if world.workload.once(in: 30) || records.failed != nil && !records.isRunning {
-            session.partitions.returnUnconfirmed()
+            records.end()
+            if !records.isRunning, let job = records.failed, let record = job.record,
+                world.workload.once(in: 2)
+            {
+                workload.read.processed.insert(record.input)
+                session.partitions.seek(job.place, to: .offset(Offset(record.input.offset + 1)))
+            }
             (records, running) = (Records(session.partitions, concurrency: Self.concurrency), [])
         }
         for _ in 0..<20 {
@@ -51,7 +57,11 @@ final class ConcurrentApplication: Application {
                 records.fail(job)
                 continue
             }
-            workload.read.processed.insert(record.input)
+            if world.workload.once(in: 300) {
+                records.seek(job.place, to: .offset(Offset(record.input.offset)), by: job)
+            } else {
+                workload.read.processed.insert(record.input)
+            }
             records.finish(job)
         }
         startReady()

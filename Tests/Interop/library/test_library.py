@@ -40,10 +40,16 @@ def test_the_manual_quotes_the_compiled_examples():
     "scenario",
     ["admin", "failures", "positions", "seeks", "commits", "close-during-join", "transactions", "tasks"]
     + ["receipts", "assignments", "rebalances", "recreated-input", "concurrent-order", "concurrent-prefix"]
-    + ["concurrent-skips"],
+    + ["concurrent-skips", "concurrent-retries", "concurrent-seeks", "concurrent-submits"],
 )
 def test_scenario(cluster, scenario):
     check(scenario, cluster.servers[0].bootstrap)
+
+
+def test_a_close_reports_its_own_failure_beside_a_flush():
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        check("close-beside-flush", f"127.0.0.1:{unused.getsockname()[1]}")
 
 
 def test_librdkafka_reads_every_codec(cluster):

@@ -28,6 +28,7 @@ package final class AssignedPartitions {
     private var held: [PartitionProgress] = []
     private var rebalances: RebalanceLog = RebalanceLog()
     private var needsStep: Bool = false
+    private var deferredSkip: (place: TopicPartition, start: ReadStart)?
 
     init(_ settings: ConsumerSettings, _ reports: SessionReports = SessionReports()) {
         (self.settings, self.reports, lastSerial) = (settings, reports, settings.firstSerial)
@@ -69,6 +70,7 @@ package final class AssignedPartitions {
     /// Marks the returned records as processed.
     @_optimize(speed)
     package func confirm() {
+        if deferredSkip != nil { deferredSkip = nil }
         while let slot = held.popLast() {
             slot.didProcess()
             if slot.isRevoked { needsStep = true }
@@ -103,9 +105,9 @@ package final class AssignedPartitions {
         return start.value < checkpoint.position.offset
     }
 
-    /// Of several handlers that seek back, the one with the lowest offset wins. The others' records then come again too.
-    package func seekFromHandler(_ place: TopicPartition, to start: ReadStart) {
-        if slots[place]?.isUndoingSeek(to: start) != true { seek(place, to: start) }
+    /// Ignores the next seek if it leads just past this record, and comes before the next read.
+    func deferSkip(ofRecordBefore checkpoint: Checkpoint, in place: TopicPartition) {
+        deferredSkip = (place, .offset(Offset(checkpoint.position.offset)))
     }
 
     /// The next read prefers another partition.
@@ -132,6 +134,7 @@ package final class AssignedPartitions {
     }
 
     package func seek(_ place: TopicPartition, to start: ReadStart) {
+        if deferredSkip?.place == place, deferredSkip.take()?.start == start { return }
         // The application has removed the partition, so the seek is for its next assignment.
         if settings.group == nil || settings.topics.isEmpty, slots[place]?.isRevoked == true {
             seeks[place] = start

@@ -1,10 +1,13 @@
-import Client
+package import Client
 package import Vocabulary
 
 /// Schedules a consumer's records for several handlers at once.
 ///
 /// Records with the same partition and key run one after another. A record counts as processed only when all earlier
 /// records of its partition have finished too.
+///
+/// A seek that retries or skips one record never passes an earlier one that is to be returned again. It is ignored
+/// instead, because its own record then comes again too.
 package final class ConcurrentRecords<Record> {
     package final class Job {
         /// Nil once it has finished.
@@ -12,11 +15,14 @@ package final class ConcurrentRecords<Record> {
         fileprivate let key: Key
         fileprivate let checkpoint: Checkpoint
         fileprivate var nextOfKey: Job?
+        /// The lowest offset to which the partition has gone back since this record was returned.
+        fileprivate var rewoundTo: Int64 = .max
 
         package var place: TopicPartition { key.place }
+        fileprivate var offset: Int64 { checkpoint.position.offset - 1 }
 
         fileprivate func precedes(_ other: Job) -> Bool {
-            place == other.place && checkpoint.position.offset < other.checkpoint.position.offset
+            place == other.place && offset < other.offset
         }
 
         fileprivate init(_ record: Record, _ key: Key, _ checkpoint: Checkpoint) {
@@ -71,7 +77,7 @@ package final class ConcurrentRecords<Record> {
 
     package func start() -> Job? {
         while runningCount < concurrency, let job = ready.popFirst() {
-            if partitions.withdraw(recordBefore: job.checkpoint, in: job.place) {
+            if withdraw(job) {
                 remove(job)
             } else if failed.map(job.precedes) ?? true {
                 runningCount += 1
@@ -81,13 +87,54 @@ package final class ConcurrentRecords<Record> {
         return nil
     }
 
+    /// For a job that has not finished.
+    /// - Returns: whether its record is returned again, to this member or another.
+    private func withdraw(_ job: Job) -> Bool {
+        let isWithdrawn: Bool = partitions.withdraw(recordBefore: job.checkpoint, in: job.place)
+        if job.rewoundTo <= job.offset { return true }
+        guard isWithdrawn else { return false }
+        for other in unconfirmed[job.place] ?? [] where other.checkpoint.serial == job.checkpoint.serial {
+            other.rewoundTo = min(other.rewoundTo, job.offset)
+        }
+        return true
+    }
+
+    /// Whether a record from before both `offset` and the job's own is returned again.
+    private func repeatsRecord(before offset: Int64, of job: Job) -> Bool {
+        let limit: Int64 = min(offset, job.offset)
+        let first: Job? = unconfirmed[job.place]?.first {
+            $0.record != nil && $0.checkpoint.serial == job.checkpoint.serial
+        }
+        if let first, first.offset < limit { _ = withdraw(first) }
+        return job.rewoundTo < limit
+    }
+
+    /// - Parameter job: the one whose handler seeks, if any.
+    package func seek(_ place: TopicPartition, to start: ReadStart, by job: Job?) {
+        let target: Int64 =
+            if case .offset(let offset) = start { offset.value } else { start == .beginning ? .min : .max }
+        if let job, job.place == place, target <= job.offset + 1, repeatsRecord(before: target, of: job) {
+            return
+        }
+        for other in unconfirmed[place] ?? [] { other.rewoundTo = min(other.rewoundTo, target) }
+        partitions.seek(place, to: start)
+    }
+
+    /// Call it when no handler runs any more. The records that are not confirmed will be returned again.
+    package func end() {
+        if let failed, repeatsRecord(before: failed.offset, of: failed) {
+            partitions.deferSkip(ofRecordBefore: failed.checkpoint, in: failed.place)
+        }
+        partitions.returnUnconfirmed()
+    }
+
     package func finish(_ job: Job) {
         runningCount -= 1
         remove(job)
     }
 
     /// From now on only earlier records of that partition start, so that the failed one becomes its first unfinished
-    /// record, which the application can skip. The run then ends with `AssignedPartitions.returnUnconfirmed`.
+    /// record, which the application can skip after `end`.
     package func fail(_ job: Job) {
         runningCount -= 1
         if failed.map(job.precedes) ?? true { failed = job }

@@ -40,7 +40,6 @@ final class PartitionProgress {
     /// A seek has come during the lookup, which then only learns the committed offset.
     private var overridesLookup: Bool = false
     private var lowestReturned: Int64 = .max
-    private var returnedEnd: Int64 = 0
     private var hasAdvanced: Bool = false
     private var lookupCount: Int = 0
 
@@ -58,12 +57,6 @@ final class PartitionProgress {
     var hasUncommitted: Bool { firstUncommitted != nil }
     var hasLoss: Bool { loss != nil }
     var hasUncommittedSeek: Bool { seekSerial > committedSerial }
-
-    /// Whether an earlier seek is about to return records again that this one would pass.
-    func isUndoingSeek(to target: ReadStart) -> Bool {
-        guard case .offset(let offset) = target, offset.value <= returnedEnd else { return false }
-        return next.map { $0.offset < offset.value } ?? (start == .beginning)
-    }
 
     func includesSeek(_ checkpoint: Checkpoint?) -> Bool {
         checkpoint.map { $0.serial >= seekSerial } ?? false
@@ -109,7 +102,6 @@ final class PartitionProgress {
             }
             uncommittedSinceMove = uncommittedSinceMove ?? next
             if next.offset < lowestReturned { lowestReturned = next.offset }
-            if position.offset > returnedEnd { returnedEnd = position.offset }
             if firstUncommitted?.offset ?? .max > next.offset { firstUncommitted = next }
         }
         (next, hasAdvanced) = (position, true)

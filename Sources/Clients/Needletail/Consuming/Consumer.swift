@@ -41,7 +41,9 @@ public final class Consumer: AsyncSequence, Sendable {
     private let requestTimeout: Duration
     private let isShuttingDown: Atomic<Bool> = Atomic(false)
     private let isRunning: Atomic<Bool> = Atomic(false)
-    private let isConcurrent: Atomic<Bool> = Atomic(false)
+    /// Set during `run(concurrency:_:)`. It changes only under the thread's lock.
+    private let handlers: Mutex<HandlerPool?> = Mutex(nil)
+    private var isConcurrent: Bool { handlers.withLock { $0 != nil } }
 
     /// Starts reading in the background. Without a group, it reads all partitions and commits nothing.
     public convenience init(
@@ -127,20 +129,20 @@ public final class Consumer: AsyncSequence, Sendable {
         let pool = try thread.withLock { session, _ in
             try require(!session.hasWaiter, "another task is reading from the consumer")
             session.partitions.confirm()
-            isConcurrent.store(true, ordering: .relaxed)
-            return HandlerPool(thread, session.partitions, concurrency: concurrency, handler)
+            let pool: HandlerPool = HandlerPool(thread, session.partitions, concurrency: concurrency, handler)
+            handlers.withLock { $0 = pool }
+            return pool
         }
         defer {
-            thread.update { session, _ in session.partitions.returnUnconfirmed() }
-            isConcurrent.store(false, ordering: .relaxed)
+            thread.update { _, _ in handlers.withLock { $0.take() }?.end() }
         }
-        try await pool.run(warningAfter: options.processingTimeout, reporter) { [self] handlers in
+        try await pool.run(warningAfter: options.processingTimeout, reporter) { [self] group in
             while true {
                 guard
                     let obstacle = try await read(
                         atMost: pool.waitForRoom(), confirms: false, { pool.add($0) })
                 else {
-                    pool.startHandlers(in: &handlers)
+                    pool.startHandlers(in: &group)
                     continue
                 }
                 if case .empty = obstacle {} else { try await pool.waitForHandlers() }
@@ -295,13 +297,13 @@ public final class Consumer: AsyncSequence, Sendable {
         defer { extendLifetime(self) }
         try await thread.start { session, finish in
             session.commit(
-                checkpoints, includesHeld: !isConcurrent.load(ordering: .relaxed), at: now(), then: finish)
+                checkpoints, includesHeld: !isConcurrent, at: now(), then: finish)
         }.value()
     }
 
     func requireNoConcurrentRun(_ call: String) throws {
         try require(
-            !isConcurrent.load(ordering: .relaxed),
+            !isConcurrent,
             "during run(concurrency:), \(call) would commit records whose handlers have not finished")
     }
 
@@ -327,15 +329,15 @@ public final class Consumer: AsyncSequence, Sendable {
     }
 
     /// Continues a partition at another position. If it is not assigned yet, that happens when it is.
-    /// If several handlers of ``run(concurrency:_:)`` seek back, the lowest offset counts.
+    ///
+    /// With ``run(concurrency:_:)``, a handler may seek to its record to retry it, and the caller past a failed record to
+    /// skip it. Such a seek has no effect while an earlier record is to be returned again. Both records then come again.
     public func seek(_ partition: Partition, to position: Position) throws {
         try require(
             thread.read { $0.topics.contains(partition.topic) } && partition.index >= 0,
             "the consumer does not read \(partition)")
         thread.update { session, _ in
-            let seek =
-                isConcurrent.load(ordering: .relaxed)
-                ? session.partitions.seekFromHandler : session.partitions.seek
+            let seek = handlers.withLock { $0 }?.seek ?? session.partitions.seek
             seek(partition.place, position.start)
             _ = session.takeFailures()
         }

@@ -1,5 +1,7 @@
+import Client
 import ClientSessions
 import Logging
+import Vocabulary
 
 /// Runs the handlers of `Consumer.run(concurrency:_:)`. Its state is guarded by the lock of the consumer's thread.
 final class HandlerPool: @unchecked Sendable {
@@ -9,7 +11,10 @@ final class HandlerPool: @unchecked Sendable {
     private struct Started: @unchecked Sendable {
         let job: ConcurrentRecords<ConsumerRecord>.Job
         let record: ConsumerRecord
+        let pool: ObjectIdentifier
     }
+
+    @TaskLocal private static var handled: Started?
 
     private let thread: SessionThread<ConsumerSession>
     private let handler: Handler
@@ -71,6 +76,15 @@ final class HandlerPool: @unchecked Sendable {
         records.add(record, key: record.key, in: record.partition.place, checkpoint: checkpoint)
     }
 
+    /// Call under the lock.
+    func seek(_ place: TopicPartition, to start: ReadStart) {
+        records.seek(
+            place, to: start, by: Self.handled.flatMap { $0.pool == ObjectIdentifier(self) ? $0.job : nil })
+    }
+
+    /// Call under the lock, after `run`.
+    func end() { records.end() }
+
     func startHandlers(in group: inout Group) {
         while let first = thread.read(startNext) { group.addTask { await self.work(from: first) } }
         thread.read { _ in if records.hasBlocked { partitions.rotate() } }
@@ -98,7 +112,7 @@ final class HandlerPool: @unchecked Sendable {
     private func startNext(_ session: ConsumerSession) -> Started? {
         guard !session.isClosing, let job = records.start(), let record = job.record else { return nil }
         running[ObjectIdentifier(job)] = (record.partition, record.offset, false)
-        return Started(job: job, record: record)
+        return Started(job: job, record: record, pool: ObjectIdentifier(self))
     }
 
     /// A finished record makes at most one other ready, so each task needs only one successor.
@@ -106,7 +120,9 @@ final class HandlerPool: @unchecked Sendable {
         var next: Started? = first
         while let current = next {
             var thrown: (any Error)?
-            do { try await handler(current.record) } catch { thrown = error }
+            do { try await Self.$handled.withValue(current) { try await handler(current.record) } } catch {
+                thrown = error
+            }
             // A cancelled handler may have returned early. The error that caused the cancellation is the one to throw.
             if Task.isCancelled { return stop.succeed(()) }
             var needsStep: Bool = false
