@@ -70,7 +70,8 @@ struct BenchTopics: ParsableArguments {
             let existing = names.filter { view.topics[$0]?.partitions.isEmpty == false }
             if !existing.isEmpty, createTopic, replaces { try validateCreation(session) }
             if !existing.isEmpty, !yes, Confirmation.isTyped {
-                try connection.target().confirm("\(flag) deletes \(existing.count == 1 ? "the topic \(existing[0])" : "\(existing.count) of the topics \(summary)")")
+                try connection.target().confirm("\(flag) deletes \(existing.count == 1 ? "the topic \(existing[0])" : "\(existing.count) of the topics \(summary)")",
+                    continuesAfter: Confirmation.ownsTerminal ? 20 : nil)
             }
         }
         if createTopic {

@@ -1,7 +1,9 @@
 """The bench tool sends what it reports, says when it is throttled, and destroys no topic unasked."""
 
+import pty
 import shlex
 import struct
+import subprocess
 import time
 from collections import defaultdict
 
@@ -91,6 +93,15 @@ def test_a_quota_is_reported(make_broker):
     for client in "", "--like-client":
         result = measure(f"produce --temporary-topic --records 110 --drain 60s {client}", bootstrap)
         assert result["throttledRequests"] > 0 and any("throttled" in warning for warning in result["warnings"])
+
+
+def test_an_unattended_command_with_its_own_terminal_continues(make_broker):
+    bootstrap, (screen, terminal) = make_broker().bootstrap, pty.openpty()
+    Commands(bootstrap)("topic", "create", "bench")
+    command = ["setsid", "--ctty", "--wait", binary(), "bench", "produce", "--create-topic", "--records=5"]
+    with open(screen, "rb", buffering=0) as shown, open(terminal, "rb"):
+        subprocess.run([*command, "-b", bootstrap], stdin=terminal, capture_output=True, timeout=90, check=True)
+        assert b"Without an answer, it continues" in shown.read(4096)
 
 
 @pytest.mark.parametrize("command", ["produce --records 5", "end-to-end --records 5", "queue --tasks 5"])

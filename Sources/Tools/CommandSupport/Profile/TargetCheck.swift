@@ -87,9 +87,10 @@ package struct TargetCheck {
     }
 
     /// A command's own confirmation prompt, which names the cluster and so replaces that of `allow`.
-    package func confirm(_ action: String) throws {
+    package func confirm(_ action: String, continuesAfter silenceSeconds: Int32? = nil) throws {
         let profile = try config.selectedProfile().map { ", through \($0)" } ?? ""
-        try Confirmation.require("\(action) on \(address)\(profile). This cannot be undone.")
+        let question: String = "\(action) on \(address)\(profile). This cannot be undone."
+        guard try Confirmation.require(question, continuesAfter: silenceSeconds) else { return }
         Self.accepted.withLock { $0[address] = .destructive }
     }
 }
