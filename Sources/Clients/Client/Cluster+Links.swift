@@ -50,7 +50,7 @@ extension Cluster {
             metadata.isWanted = true
             metadata.failures += 1
         } else if token == Self.confirmationToken {
-            (confirmationCount, hasFailedConfirmation) = (confirmationCount - 1, true)
+            (confirmationCount, failedConfirmationCount) = (confirmationCount - 1, failedConfirmationCount + 1)
         } else if token >= Self.firstCallToken {
             if awaited.remove(token) != nil { results[token] = .failure(error) }
         } else {
@@ -84,6 +84,8 @@ extension Cluster {
         let tokens = link.waitingTokens + peer.queue.map(\.token)
         peer.queue = []
         peers[owner] = peer
+        // A response on a new connection would prove nothing.
+        if unconfirmed.remove(owner) != nil, link.state == .ready { failedConfirmationCount += 1 }
         if owner == .any { bootstrapLost(link, error) }
         var error = error
         if case .authentication(let reason) = error {

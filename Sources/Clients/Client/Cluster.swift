@@ -105,7 +105,7 @@ package struct Cluster: Sendable {
     var unconfirmed: Set<Target> = []
     var unconfirmedBytes: Int = 0
     var confirmationCount: Int = 0
-    package internal(set) var hasFailedConfirmation: Bool = false
+    package internal(set) var failedConfirmationCount: Int = 0
     var links: [LinkID: Link] = [:]
     var owners: [LinkID: Target] = [:]
     var peers: [Target: Peer] = [:]

@@ -20,9 +20,16 @@ package final class ProduceLoop {
     package private(set) var failed = 0
     /// Of the failed records, those that a broker may have stored.
     package private(set) var inDoubt = 0
+    /// How often acks=0 records went unconfirmed before the input ended.
+    package private(set) var earlierUnconfirmedCount = 0
     private var isWatching = false
     /// After an interrupt: when reading ends, and when it ends unless more input arrives.
     private var readEnds: (latest: Instant, ifQuiet: Instant)?
+    /// Those of the records that were accepted after an interrupt.
+    private var lateBytes = 0
+    private var progress: (count: Int, time: Instant)?
+    /// More than a pipe and the line reader hold. A writer that gets beyond it was not interrupted.
+    private static let lateBytesMax = 4 << 20
     private static let graceMs: Int64 = 3000
     private static let quietMs: Int64 = 500
     private var isUnauthorized = false
@@ -72,11 +79,19 @@ package final class ProduceLoop {
         guard driver.isInterrupted else { return false }
         var status = stat()
         guard fstat(STDIN_FILENO, &status) == 0, status.st_mode & S_IFMT == S_IFIFO else { return true }
-        let ends = readEnds ?? (now().adding(milliseconds: Self.graceMs), now().adding(milliseconds: Self.quietMs))
+        var ends = readEnds ?? (now().adding(milliseconds: Self.graceMs), now().adding(milliseconds: Self.quietMs))
+        if waiting != nil, lateBytes < Self.lateBytesMax { ends.latest = max(ends.latest, stallDeadline()) }
         readEnds = ends
         guard now() >= ends.latest || driver.interruptCount > 1 else { return now() >= ends.ifQuiet && waiting == nil }
         complain("warning: interrupted after line \(input.lines.number - (waiting == nil ? 0 : 1)); the rest of standard input was not sent")
         return true
+    }
+
+    /// An interrupted command waits for a broker that takes records or throttles, but not for one that may never come back.
+    private func stallDeadline() -> Instant {
+        let time: Instant = progress.flatMap { $0.count == delivered ? $0.time : nil } ?? now()
+        progress = (delivered, time)
+        return max(time, session.throttledUntil).adding(milliseconds: Self.graceMs)
     }
 
     /// - Returns: whether the producer takes no more for now.
@@ -93,6 +108,7 @@ package final class ProduceLoop {
                 let tag = RecordTag(number: input.lines.number, byteCount: (record.key?.count ?? 0) + (record.value?.count ?? 0))
                 guard session.append(record, to: topic, from: nil, tag: tag, at: instant) else { return true }
                 accepted += 1
+                if readEnds != nil { lateBytes += tag.byteCount + 1 }
             }
             waiting = nil
         }
@@ -140,12 +156,18 @@ package final class ProduceLoop {
     }
 
     private func finish(by deadline: Instant) {
+        earlierUnconfirmedCount = session.cluster.failedConfirmationCount
         driver.with(0) { session, _ in session.close(by: deadline) }
-        // Who was interrupted waits a moment for what is under way, and not for a broker that may never come back.
-        var giveUpAt = Instant.distantFuture
-        while !session.isClosed, now() < giveUpAt, !cannotConnect {
-            if driver.isInterrupted, giveUpAt == .distantFuture { giveUpAt = now().adding(milliseconds: Self.graceMs) }
-            driver.turn(until: giveUpAt)
+        var noticeAt: Instant?
+        while !session.isClosed, !cannotConnect, driver.interruptCount <= 1 {
+            let giveUpAt: Instant = driver.isInterrupted ? stallDeadline() : .distantFuture
+            if now() >= giveUpAt { break }
+            if driver.isInterrupted { noticeAt = noticeAt ?? now().adding(milliseconds: 1000) }
+            if now() >= noticeAt ?? .distantFuture {
+                complain("waiting for \(accepted - delivered - failed) buffered records; interrupt again to give them up")
+                noticeAt = .distantFuture
+            }
+            driver.turn(until: min(giveUpAt, noticeAt ?? giveUpAt))
             collect()
         }
         collect()

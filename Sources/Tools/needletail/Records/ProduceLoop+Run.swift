@@ -82,7 +82,12 @@ extension ProduceLoop {
         if inDoubt > 0 {
             complain("warning: \(inDoubt) of those got no response, and may have been written all the same")
         }
-        let isUnconfirmed = session.cluster.hasFailedConfirmation
+        if earlierUnconfirmedCount > 0 {
+            complain(
+                "warning: a connection ended with unacknowledged records, so some may be lost; use --acks all"
+            )
+        }
+        let isUnconfirmed = session.cluster.failedConfirmationCount > earlierUnconfirmedCount
         if isUnconfirmed {
             complain(
                 "error: a broker did not confirm that it has read the records, so some may be lost; use --acks all"
