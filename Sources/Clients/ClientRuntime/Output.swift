@@ -52,9 +52,11 @@ package struct Output {
     /// Enlarges a pipe for the pending bytes, if the system allows that.
     package func makeRoom() {
         let size: Int32 = fcntl(descriptor, Self.getPipeSize)
-        if size > 0 {
-            _ = fcntl(descriptor, Self.setPipeSize, Int32(clamping: 2 * Int(size) + 2 * pendingCount))
-        }
+        guard size > 0,
+            fcntl(descriptor, Self.setPipeSize, Int32(clamping: 2 * Int(size) + 2 * pendingCount)) < 0
+        else { return }
+        // The usual limit for unprivileged users.
+        _ = fcntl(descriptor, Self.setPipeSize, max(size, 1 << 20))
     }
 
     package var pendingCount: Int { bytes.count - writtenCount }

@@ -58,7 +58,9 @@ package func formatStandardError(with formatter: @escaping @Sendable (String) ->
 /// Unbuffered, unlike `print`.
 package func writeLine(_ line: String, to descriptor: Int32) {
     let bytes = Array(((formatted(line, for: descriptor) ?? TerminalLine(line).text) + "\n").utf8)
-    if descriptor != STDERR_FILENO || !PendingWarnings.add(bytes) { writeAll(descriptor, bytes) }
+    if descriptor != STDERR_FILENO || !PendingWarnings.add(bytes) && StalledOutput.hasRoomForMessage {
+        writeAll(descriptor, bytes)
+    }
 }
 
 package func writeLine(_ line: TerminalLine, to descriptor: Int32) {

@@ -36,9 +36,12 @@ final class QueueWorker {
     private var remainingCount: Int { options.count.map { $0 - receivedCount + pool.parkedCount } ?? .max }
     private var isQueueEmpty: Bool { session.isTopicMissing || client.isDrained && client.problem == nil }
 
-    func run() throws {
+    func run() throws { try PendingWarnings.collect(during: work, waits: { !driver.isInterrupted }) }
+
+    private func work() throws {
         while true {
             advance()
+            PendingWarnings.write()
             if pool.count == 0, (isStopping && session.isIdle) || now() >= abandonAt { break }
             driver.turn(until: min(pool.nextDue, now().adding(milliseconds: 100)))
         }

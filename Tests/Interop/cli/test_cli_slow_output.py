@@ -126,6 +126,54 @@ def test_an_interrupted_producer_sends_what_its_pipe_still_has(bootstrap):
     assert len(cli("consume", "t").stdout.splitlines()) == 601
 
 
+def test_an_interrupted_producer_outlasts_a_quota(bootstrap):
+    cli = Commands(bootstrap)
+    cli("topic", "create", "t")
+    cli("quota", "set", "--client-id", "needletail-produce", "--producer-byte-rate", "200KB")
+    with subprocess.Popen([binary(), "produce", "t", "-b", bootstrap], stdin=subprocess.PIPE, bufsize=0) as process:
+        with process.stdin:
+            process.stdin.write((b"x" * 999 + b"\n") * 3500)
+        process.send_signal(signal.SIGINT)
+        assert process.wait(90) == 130
+    assert len(cli("consume", "t").stdout.splitlines()) == 3500
+
+
+def test_a_worker_with_a_full_pipe_finishes_its_task_at_a_signal(bootstrap, tmp_path):
+    cli, (reader, writer) = Commands(bootstrap), os.pipe()
+    cli("queue", "create", "q")
+    cli("produce", "q", stdin="slow\nbad\n")
+    script = 'read -r task; touch "$task"; [ "$task" = slow ] && sleep 5 && touch finished'
+    command = [binary(), "queue", "work", "q", "-j", "2", "-b", bootstrap, "--", "sh", "-c", script]
+    with open(reader, "rb"), open(writer, "wb"):
+        os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
+        with subprocess.Popen(command, stdout=writer, stderr=writer, cwd=tmp_path) as process:
+            try:
+                eventually(lambda: (tmp_path / "slow").exists() and (tmp_path / "bad").exists(), 30)
+                time.sleep(0.5)
+                process.terminate()
+                assert process.wait(30) == 0 and (tmp_path / "finished").exists()
+            finally:
+                process.kill()
+
+
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_a_producer_without_acks_warns_of_a_crash_only_if_records_were_unread(make_broker, is_lost):
+    broker = make_broker()
+    Commands(broker.bootstrap)("topic", "create", "t")
+    command = [binary(), "produce", "t", "--acks=0", "-b", broker.bootstrap]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as process:
+        process.stdin.write(b"first\n")
+        eventually(lambda: Commands(broker.bootstrap)("consume", "t").stdout, 30)
+        if is_lost:
+            broker.pause()
+            process.stdin.write(b"second\n")
+        time.sleep(1)
+        broker.kill()
+        time.sleep(1)
+        errors = process.communicate(timeout=60)[1]
+    assert process.returncode == 0 and (b"some may be lost" in errors) == is_lost
+
+
 @pytest.mark.parametrize("count", [1, 50_000])
 def test_unacknowledged_records_reach_the_broker_before_the_command_ends(bootstrap, count):
     cli = Commands(bootstrap)

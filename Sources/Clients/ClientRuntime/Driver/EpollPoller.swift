@@ -47,6 +47,7 @@ private final class EpollPoller: Poller {
         for event in ready.prefix(Int(max(0, count))) {
             if event.data == .max {
                 while nt_signal_next(signals) > 0 { interruptCount += 1 }
+                if interruptCount > 0 { StalledOutput.didTakeSignal() }
             } else {
                 events.append(
                     PollEvent(
@@ -64,4 +65,12 @@ extension SocketDriver {
 
     /// Ends the wait in `turn` when another tool's driver has input, so that one thread can run both.
     package func wake(for other: SocketDriver) { _ = watch((other.poller as! EpollPoller).epoll) }
+
+    /// Runs `turn` so that it also ends when standard output has room.
+    package func awaitingOutput(_ turn: () throws -> Void) rethrows {
+        // Not for reading, or a terminal's typed input would end every turn.
+        _ = nt_epoll_add((poller as! EpollPoller).epoll, STDOUT_FILENO, NT_WRITABLE, UInt64(STDOUT_FILENO))
+        defer { poller.remove(STDOUT_FILENO) }
+        try turn()
+    }
 }

@@ -1,10 +1,26 @@
 import CLinux
 import Glibc
 import Platform
+import Synchronization
 
 /// A command blocks SIGINT and SIGTERM, so that it can clean up. It does not see them while it waits in a write to a
 /// pipe or terminal that nobody reads, so a thread ends it then.
 enum StalledOutput {
+    /// How long a message waits for room. -1 until the command has seen a signal.
+    private static let patienceMs: Atomic<Int32> = Atomic(-1)
+
+    static func didTakeSignal() {
+        _ = patienceMs.compareExchange(expected: -1, desired: 2000, ordering: .relaxed)
+    }
+
+    /// False if an interrupted command must drop its message, because it would never end otherwise.
+    static var hasRoomForMessage: Bool {
+        let limit: Int32 = patienceMs.load(ordering: .relaxed)
+        if limit < 0 || isReady(STDERR_FILENO, for: POLLOUT, withinMs: limit) { return true }
+        patienceMs.store(0, ordering: .relaxed)
+        return false
+    }
+
     /// Call it after the signals were blocked. Later calls do nothing.
     static func exitAtInterrupt() { _ = started }
 

@@ -17,6 +17,8 @@ final class Consumption {
     private let options: ConsumeCommand
     private var failures: [TopicPartition: ClientError] = [:]
     private var idleWarningAt: Instant?
+    /// An outage costs no time while the reader pauses.
+    private var lastBlockedAt: Instant = now()
     private var unavailable: Set<TopicPartition> = []
 
     init(_ session: ConsumerSession, tls: TLSContext?, _ printer: RecordPrinter, _ options: ConsumeCommand) {
@@ -76,6 +78,7 @@ final class Consumption {
             if printer.isStopped || (options.follow ? !failures.isEmpty : session.isFinished) { return }
             if printer.isBlocked {
                 driver.awaitingOutput { driver.turn() }
+                lastBlockedAt = now()
             } else {
                 driver.turn(until: isReady ? now() : .distantFuture)
             }
@@ -116,7 +119,9 @@ final class Consumption {
             complain("\(place) has no leader, or its leader cannot read it or does not respond; retrying")
         }
         guard !options.follow else { return }
-        if let (error, since) = session.groupProblem, now().milliseconds(since: since) > timeoutMs {
+        if let (error, since) = session.groupProblem,
+            now().milliseconds(since: max(since, lastBlockedAt)) > timeoutMs
+        {
             throw error
         }
         if session.cluster.viewAge == 0, let reason = session.cluster.unreachable {
