@@ -58,10 +58,8 @@ package struct BackgroundPace: Sendable {
         let limit: Double = device.limits.bytes
         guard device.knowsLimits else {
             // The device sees nothing of small writes to many files until their writeback.
-            // The first responses have no size limit yet, so what they took above the rate proves nothing.
-            let reached: Double = min(taken, bytesPerSecond ?? taken)
             return bytesPerSecond =
-                device.isSlow ? max(Self.startBytesPerSecond, 1.5 * limit, 1.1 * reached) : nil
+                device.isSlow ? max(Self.startBytesPerSecond, 1.5 * limit, 1.1 * taken) : nil
         }
         let share: Double = isProbing ? BandwidthProbe.gain : Self.targetShare
         var spare: Double = (share - device.excessMs / Self.drainMs) * limit - device.rates.bytes

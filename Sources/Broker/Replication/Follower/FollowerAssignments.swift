@@ -147,10 +147,10 @@ final class FollowerAssignments {
         writer.requestSync(of: replica.partition)
     }
 
-    /// A replica can also fall behind without a restart, as during a network outage.
+    /// A replica can also fall behind without a restart, as during a network outage. Its metadata may then still list it in
+    /// the ISR, but a high watermark beyond its log shows that no commit waits for it.
     func demoteIfBehind(_ key: TopicIDPartition, _ session: LeaderSession) -> Bool {
-        guard let replica = session.copies[key], replica.laggingResponses >= Self.laggingResponsesMax,
-            !isInSync(replica.partition)
+        guard let replica = session.copies[key], replica.laggingResponses >= Self.laggingResponsesMax
         else { return false }
         remove(key)
         add(
