@@ -140,13 +140,32 @@ struct ConcurrencyChecks {
                 }
                 break
             } catch let error as NeedletailError where error.kind == .refused {
-                try consumer.seek(partition, to: .offset(7))
+                for offset: Int64 in [6, 7] { try consumer.seek(partition, to: .offset(offset)) }
                 try expect(handlers.finished.contains(0) || consumer.position(of: partition) == 0, true)
                 consumer.resume([partition])
                 if Set(handlers.finished).count == 9 { break }
             }
         }
         try expect(Set(handlers.finished), Set(0..<10).subtracting([6]))
+    }
+
+    /// Records 0 to 2 finish after record 3 has sought back to itself, and record 6 fails.
+    func prefixAfterSeek() async throws {
+        let (_, partition) = (try await fill(7, keys: 7), Partition(topic: name, index: 0))
+        let (consumer, started) = (try Consumer(cluster, topics: [name], group: name), Handlers())
+        try await expect(.refused) {
+            try await consumer.run(concurrency: 8) { record in
+                try await started.handle(record, for: .zero)
+                while started.finished.count < 7 { try await Task.sleep(for: .milliseconds(5)) }
+                if record.offset == 3 {
+                    consumer.pause([partition])
+                    return try consumer.seek(partition, to: .offset(3))
+                }
+                while consumer.position(of: partition) != 3 { try await Task.sleep(for: .milliseconds(5)) }
+                if record.offset == 6 { throw NeedletailError(kind: .refused, description: "a bad record") }
+            }
+        }
+        try expect(consumer.position(of: partition), 3)
     }
 
     /// A seek that no handler makes always counts, here to before the group's offset.

@@ -46,6 +46,7 @@ enum LibraryCheck {
         case "concurrent-skips": try await concurrent.skips()
         case "concurrent-prefix": try await concurrent.prefix()
         case "concurrent-retries": try await concurrent.retries()
+        case "concurrent-prefix-after-seek": try await concurrent.prefixAfterSeek()
         case "concurrent-seeks": try await concurrent.seeksFromOutside()
         case "concurrent-submits": try await concurrent.shortLivedSubmitters()
         case "close-beside-flush": try await concurrent.closesBesideFlush()

@@ -3,7 +3,7 @@ import ClientSessions
 import Vocabulary
 
 /// A group member whose handlers run concurrently, and finish in any order. Now and then one of them seeks back to
-/// its record or throws, or the run is cancelled. Some failed records are skipped.
+/// its record or throws, or the run is cancelled. A seek retries or skips some failed records.
 final class ConcurrentApplication: Application {
     private typealias Records = ConcurrentRecords<(input: ProcessingLedger.Input, key: UInt8)>
 
@@ -27,11 +27,12 @@ final class ConcurrentApplication: Application {
     func act() -> Bool {
         if world.workload.once(in: 30) || records.failed != nil && !records.isRunning {
             records.end()
-            if !records.isRunning, let job = records.failed, let record = job.record,
-                world.workload.once(in: 2)
+            if !records.isRunning, let job = records.failed, let input = job.record?.input,
+                !world.workload.once(in: 3)
             {
-                workload.read.processed.insert(record.input)
-                session.partitions.seek(job.place, to: .offset(Offset(record.input.offset + 1)))
+                let skips: Bool = world.workload.once(in: 2)
+                if skips { workload.read.processed.insert(input) }
+                session.partitions.seek(job.place, to: .offset(Offset(input.offset + (skips ? 1 : 0))))
             }
             (records, running) = (Records(session.partitions, concurrency: Self.concurrency), [])
         }
@@ -57,7 +58,7 @@ final class ConcurrentApplication: Application {
                 records.fail(job)
                 continue
             }
-            if world.workload.once(in: 300) {
+            if world.workload.once(in: 100) {
                 records.seek(job.place, to: .offset(Offset(record.input.offset)), by: job)
             } else {
                 workload.read.processed.insert(record.input)

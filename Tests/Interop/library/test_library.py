@@ -40,7 +40,8 @@ def test_the_manual_quotes_the_compiled_examples():
     "scenario",
     ["admin", "failures", "positions", "seeks", "commits", "close-during-join", "transactions", "tasks"]
     + ["receipts", "assignments", "rebalances", "recreated-input", "concurrent-order", "concurrent-prefix"]
-    + ["concurrent-skips", "concurrent-retries", "concurrent-seeks", "concurrent-submits"],
+    + ["concurrent-skips", "concurrent-retries", "concurrent-seeks", "concurrent-submits"]
+    + ["concurrent-prefix-after-seek"],
 )
 def test_scenario(cluster, scenario):
     check(scenario, cluster.servers[0].bootstrap)

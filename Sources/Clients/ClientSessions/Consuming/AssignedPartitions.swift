@@ -28,7 +28,7 @@ package final class AssignedPartitions {
     private var held: [PartitionProgress] = []
     private var rebalances: RebalanceLog = RebalanceLog()
     private var needsStep: Bool = false
-    private var deferredSkip: (place: TopicPartition, start: ReadStart)?
+    private var ignoredSeeks: (place: TopicPartition, starts: [ReadStart])?
 
     init(_ settings: ConsumerSettings, _ reports: SessionReports = SessionReports()) {
         (self.settings, self.reports, lastSerial) = (settings, reports, settings.firstSerial)
@@ -70,7 +70,7 @@ package final class AssignedPartitions {
     /// Marks the returned records as processed.
     @_optimize(speed)
     package func confirm() {
-        if deferredSkip != nil { deferredSkip = nil }
+        if ignoredSeeks != nil { ignoredSeeks = nil }
         while let slot = held.popLast() {
             slot.didProcess()
             if slot.isRevoked { needsStep = true }
@@ -105,9 +105,9 @@ package final class AssignedPartitions {
         return start.value < checkpoint.position.offset
     }
 
-    /// Ignores the next seek if it leads just past this record, and comes before the next read.
-    func deferSkip(ofRecordBefore checkpoint: Checkpoint, in place: TopicPartition) {
-        deferredSkip = (place, .offset(Offset(checkpoint.position.offset)))
+    /// Until the next read or another seek, ignores seeks that retry or skip this record.
+    func ignoreSeeks(around offset: Int64, in place: TopicPartition) {
+        ignoredSeeks = (place, [.offset(Offset(offset)), .offset(Offset(offset + 1))])
     }
 
     /// The next read prefers another partition.
@@ -134,7 +134,10 @@ package final class AssignedPartitions {
     }
 
     package func seek(_ place: TopicPartition, to start: ReadStart) {
-        if deferredSkip?.place == place, deferredSkip.take()?.start == start { return }
+        if let ignored = ignoredSeeks, ignored.place == place {
+            if ignored.starts.contains(start) { return }
+            ignoredSeeks = nil
+        }
         // The application has removed the partition, so the seek is for its next assignment.
         if settings.group == nil || settings.topics.isEmpty, slots[place]?.isRevoked == true {
             seeks[place] = start

@@ -111,9 +111,12 @@ package final class ConcurrentRecords<Record> {
 
     /// - Parameter job: the one whose handler seeks, if any.
     package func seek(_ place: TopicPartition, to start: ReadStart, by job: Job?) {
+        // An offset that is still unknown may lie before every record.
         let target: Int64 =
-            if case .offset(let offset) = start { offset.value } else { start == .beginning ? .min : .max }
-        if let job, job.place == place, target <= job.offset + 1, repeatsRecord(before: target, of: job) {
+            if case .offset(let offset) = start { offset.value } else { start == .end ? .max : .min }
+        if let job, job.place == place, case .offset = start, target <= job.offset + 1,
+            repeatsRecord(before: target, of: job)
+        {
             return
         }
         for other in unconfirmed[place] ?? [] { other.rewoundTo = min(other.rewoundTo, target) }
@@ -123,7 +126,7 @@ package final class ConcurrentRecords<Record> {
     /// Call it when no handler runs any more. The records that are not confirmed will be returned again.
     package func end() {
         if let failed, repeatsRecord(before: failed.offset, of: failed) {
-            partitions.deferSkip(ofRecordBefore: failed.checkpoint, in: failed.place)
+            partitions.ignoreSeeks(around: failed.offset, in: failed.place)
         }
         partitions.returnUnconfirmed()
     }
@@ -140,15 +143,25 @@ package final class ConcurrentRecords<Record> {
         if failed.map(job.precedes) ?? true { failed = job }
     }
 
+    /// After a seek back, an unfinished record can have a lower offset than a finished one that was returned before it.
+    private func lowestUnfinishedAfterSeek(in place: TopicPartition) -> Int64 {
+        guard let jobs = unconfirmed[place], jobs.first?.record == nil,
+            jobs.first?.checkpoint.serial != jobs.last?.checkpoint.serial
+        else { return .max }
+        return jobs.lazy.filter { $0.record != nil }.map(\.offset).min() ?? .max
+    }
+
     private func remove(_ job: Job) {
         invariant(job.record != nil, "a record has finished twice")
         (job.record, unfinishedCount) = (nil, unfinishedCount - 1)
         if let next = job.nextOfKey.take() { ready.append(next) } else { lastOfKey[job.key] = nil }
         let place: TopicPartition = job.place
+        let limit: Int64 = lowestUnfinishedAfterSeek(in: place)
         var last: Job?
         while let first = unconfirmed[place]?.first, first.record == nil {
             unconfirmed[place]?.removeFirst()
-            (last, unconfirmedCount) = (first, unconfirmedCount - 1)
+            unconfirmedCount -= 1
+            if first.offset < limit { last = first }
         }
         if Canary.confirmsUnfinishedRecords.isChosen { last = job }
         if unconfirmed[place]?.isEmpty == true {

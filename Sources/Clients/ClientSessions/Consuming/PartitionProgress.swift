@@ -87,11 +87,12 @@ final class PartitionProgress {
 
     func didProcess() { firstUnprocessed = nil }
 
-    /// A checkpoint from before a move says nothing about the records that were returned since.
+    /// All returned records before the checkpoint must be processed, including those returned since a move.
     func didProcess(before checkpoint: Checkpoint) {
-        guard checkpoint.serial == serial, firstUnprocessed?.offset ?? .max < checkpoint.position.offset
+        guard serials.contains(checkpoint.serial),
+            firstUnprocessed?.offset ?? .max < checkpoint.position.offset
         else { return }
-        (firstUnprocessed, heldSerial) = (checkpoint.position, serial)
+        (firstUnprocessed, heldSerial) = (checkpoint.position, max(heldSerial, checkpoint.serial))
     }
 
     func advance(to position: ReadPosition, returnsRecords: Bool) {

@@ -330,8 +330,8 @@ public final class Consumer: AsyncSequence, Sendable {
 
     /// Continues a partition at another position. If it is not assigned yet, that happens when it is.
     ///
-    /// With ``run(concurrency:_:)``, a handler may seek to its record to retry it, and the caller past a failed record to
-    /// skip it. Such a seek has no effect while an earlier record is to be returned again. Both records then come again.
+    /// With ``run(concurrency:_:)``, a handler may seek to retry or skip its record, and the caller to do so with a
+    /// failed one. Such a seek has no effect while an earlier record is to be returned again. Both records then come again.
     public func seek(_ partition: Partition, to position: Position) throws {
         try require(
             thread.read { $0.topics.contains(partition.topic) } && partition.index >= 0,
