@@ -9,8 +9,6 @@ package struct ProducerClient: ClientMachine {
     /// With acks=0, sending pauses after so many bytes, until the brokers have read them. A limit also has them
     /// confirm whenever the producer is idle.
     package var unconfirmedBytesMax: Int = .max
-    /// A broker reads no further request before this time.
-    package private(set) var throttledUntil: Instant = Instant(nanoseconds: .min)
     private var reports: [Producer.Report] = []
     private var throttledCount: Int = 0
     private var wakes: [LinkEffect] = []
@@ -71,14 +69,14 @@ package struct ProducerClient: ClientMachine {
     package mutating func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
         let before = cluster.viewAge
         if let reply = cluster.receive(frame, on: link, at: now) {
-            advance(event(of: reply, frame, at: now), at: now)
+            advance(event(of: reply, frame), at: now)
         } else if cluster.viewAge != before || cluster.sentTokens?.isEmpty == false {
             advance(.woke, at: now)
         }
         return drain(at: now)
     }
 
-    private mutating func event(of reply: Cluster.Reply, _ frame: RawSpan, at now: Instant) -> Producer.Event {
+    private mutating func event(of reply: Cluster.Reply, _ frame: RawSpan) -> Producer.Event {
         var at = reply.bodyAt
         do throws(WireError) {
             if reply.token == Self.identityToken {
@@ -88,10 +86,7 @@ package struct ProducerClient: ClientMachine {
                     : .producerIDRefused(.broker(.of(response.errorCode), nil))
             }
             let response = try ProduceResponse(frame, &at, version: reply.version)
-            if response.throttleTimeMs > 0 {
-                throttledCount += 1
-                throttledUntil = max(throttledUntil, now.adding(milliseconds: Int64(response.throttleTimeMs)))
-            }
+            if response.throttleTimeMs > 0 { throttledCount += 1 }
             return .answered(token: reply.token, response.results(in: cluster.view))
         } catch {
             let malformed = ClientError.malformed("\(error)")

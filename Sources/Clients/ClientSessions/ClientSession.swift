@@ -42,7 +42,7 @@ package enum SessionError: Error, Equatable {
 
 extension Cluster {
     /// Why the client cannot get metadata.
-    var outage: String? {
+    package var outage: String? {
         unreachable ?? (viewAge == 0 ? "no broker responds; check servers, tls and sasl" : nil)
     }
 

@@ -126,16 +126,20 @@ def test_an_interrupted_producer_sends_what_its_pipe_still_has(bootstrap):
     assert len(cli("consume", "t").stdout.splitlines()) == 601
 
 
-def test_an_interrupted_producer_outlasts_a_quota(bootstrap):
+@pytest.mark.parametrize("acks", ["all", "0"])
+def test_an_interrupted_producer_outlasts_a_quota(bootstrap, acks):
     cli = Commands(bootstrap)
     cli("topic", "create", "t")
     cli("quota", "set", "--client-id", "needletail-produce", "--producer-byte-rate", "200KB")
-    with subprocess.Popen([binary(), "produce", "t", "-b", bootstrap], stdin=subprocess.PIPE, bufsize=0) as process:
+    command = [binary(), "produce", "t", "--acks", acks, "-b", bootstrap]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0) as process:
         with process.stdin:
             process.stdin.write((b"x" * 999 + b"\n") * 3500)
-        process.send_signal(signal.SIGINT)
+        # As from a terminal, and from a wrapper script that forwards it.
+        for number in signal.SIGINT, signal.SIGTERM:
+            process.send_signal(number)
         assert process.wait(90) == 130
-    assert len(cli("consume", "t").stdout.splitlines()) == 3500
+    eventually(lambda: len(cli("consume", "t").stdout.splitlines()) == 3500, 30)
 
 
 def test_a_worker_with_a_full_pipe_finishes_its_task_at_a_signal(bootstrap, tmp_path):

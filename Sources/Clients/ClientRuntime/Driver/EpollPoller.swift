@@ -3,6 +3,7 @@ import CLinux
 import Glibc
 import Synchronization
 package import TLS
+import Vocabulary
 
 private let countsHangUp: Atomic<Bool> = Atomic(false)
 
@@ -16,6 +17,7 @@ package func interruptOnHangUp() {
 /// The poller of the tools, which can have thousands of connections. It counts SIGINT and SIGTERM.
 private final class EpollPoller: Poller {
     private(set) var interruptCount: Int = 0
+    private var nextInterruptAt: Instant = now()
     let epoll: Int32 = nt_epoll_create()
     private let signals: Int32 = nt_signalfd(
         [SIGINT, SIGTERM, SIGHUP], countsHangUp.load(ordering: .relaxed) ? 3 : 2)
@@ -42,12 +44,18 @@ private final class EpollPoller: Poller {
 
     func remove(_ descriptor: Int32) { nt_epoll_remove(epoll, descriptor) }
 
+    /// `timeout` and wrapper scripts deliver one request to stop as two signals.
+    private func countInterrupt() {
+        guard now() >= nextInterruptAt else { return }
+        (interruptCount, nextInterruptAt) = (interruptCount + 1, now().adding(milliseconds: 500))
+        StalledOutput.didTakeSignal()
+    }
+
     func wait(timeoutMs: Int32, _ events: inout [PollEvent]) {
         let count = nt_epoll_wait(epoll, &ready, 256, timeoutMs)
         for event in ready.prefix(Int(max(0, count))) {
             if event.data == .max {
-                while nt_signal_next(signals) > 0 { interruptCount += 1 }
-                if interruptCount > 0 { StalledOutput.didTakeSignal() }
+                while nt_signal_next(signals) > 0 { countInterrupt() }
             } else {
                 events.append(
                     PollEvent(

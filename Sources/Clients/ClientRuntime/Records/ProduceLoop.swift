@@ -80,18 +80,18 @@ package final class ProduceLoop {
         var status = stat()
         guard fstat(STDIN_FILENO, &status) == 0, status.st_mode & S_IFMT == S_IFIFO else { return true }
         var ends = readEnds ?? (now().adding(milliseconds: Self.graceMs), now().adding(milliseconds: Self.quietMs))
-        if waiting != nil, lateBytes < Self.lateBytesMax { ends.latest = max(ends.latest, stallDeadline()) }
+        if waiting != nil, lateBytes < Self.lateBytesMax { ends.latest = min(stallDeadline(), now().adding(milliseconds: Self.graceMs)) }
         readEnds = ends
         guard now() >= ends.latest || driver.interruptCount > 1 else { return now() >= ends.ifQuiet && waiting == nil }
         complain("warning: interrupted after line \(input.lines.number - (waiting == nil ? 0 : 1)); the rest of standard input was not sent")
         return true
     }
 
-    /// An interrupted command waits for a broker that takes records or throttles, but not for one that may never come back.
+    /// An interrupted command waits for a slow or throttling broker, but not for one that is gone.
     private func stallDeadline() -> Instant {
         let time: Instant = progress.flatMap { $0.count == delivered ? $0.time : nil } ?? now()
         progress = (delivered, time)
-        return max(time, session.throttledUntil).adding(milliseconds: Self.graceMs)
+        return time.adding(milliseconds: session.cluster.outage == nil ? max(Self.graceMs, session.cluster.settings.requestTimeoutMs) : Self.graceMs)
     }
 
     /// - Returns: whether the producer takes no more for now.

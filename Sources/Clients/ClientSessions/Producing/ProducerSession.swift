@@ -48,7 +48,6 @@ package final class ProducerSession: ClientSession {
     }
 
     package var cluster: Cluster { client.cluster }
-    package var throttledUntil: Instant { client.throttledUntil }
     package var isIdle: Bool { deliveries.isEmpty }
     /// If false, the last `append` needs no `woke` event.
     package var needsStep: Bool { client.producer.needsStep || !parked.isEmpty || stopReason != nil }
