@@ -113,6 +113,7 @@ final class ApplicationWorkload {
     /// Reads a few records, or all that have arrived.
     func read(
         _ session: ConsumerSession, into ledger: ProcessingLedger, atMost count: Int? = nil,
+        seeks: Bool = false,
         each: (ProcessingLedger.Input, TopicPartition, Checkpoint) -> Void
     )
         -> [ProcessingLedger.Input]
@@ -138,7 +139,14 @@ final class ApplicationWorkload {
                     return true
                 }
             }
-        } catch { world.fail("a consumer outlasts every outage", "\(error)") }
+        } catch {
+            // A seek to a record that retention has deleted is an error. Other such partitions fail again later.
+            if seeks, case .partition(let place, .broker(.offsetOutOfRange, _)) = error {
+                session.partitions.seek(place, to: .beginning)
+            } else {
+                world.fail("a consumer outlasts every outage", "\(error)")
+            }
+        }
         return inputs
     }
 

@@ -82,7 +82,7 @@ final class ConcurrentApplication: Application {
 
     private func read() {
         guard records.room > 0, records.failed == nil else { return }
-        _ = workload.read(session, into: workload.read, atMost: records.room) {
+        _ = workload.read(session, into: workload.read, atMost: records.room, seeks: true) {
             [self] input, place, checkpoint in
             let key: UInt8 = UInt8(input.offset % 23)
             records.add((input, key), key: [key], in: place, checkpoint: checkpoint)
