@@ -17,6 +17,10 @@ from Support.clients.commands import Commands
 SESSION_SECONDS = 3
 
 
+def is_asleep(pid):
+    return ") S " in Path(f"/proc/{pid}/stat").read_text()
+
+
 @pytest.fixture
 def bootstrap(make_broker):
     return make_broker(
@@ -84,6 +88,51 @@ def test_a_terminal_that_nobody_reads_blocks_no_interrupt(bootstrap):
             process.kill()
             os.close(terminal)
             os.close(device)
+
+
+def test_typing_at_a_stalled_terminal_does_not_wake_the_command(bootstrap):
+    terminal, device = pty.openpty()
+    Commands(bootstrap)("produce", "t", stdin="\n".join(["x" * 1000] * 1000))
+    with subprocess.Popen([binary(), "consume", "t", "-b", bootstrap], stdout=device) as process:
+        try:
+            os.write(terminal, b"typed\n")
+            eventually(lambda: b"x" in os.read(terminal, 100), 30)
+            # A process that polls without waiting is never asleep.
+            eventually(lambda: sum(is_asleep(process.pid) for _ in range(100)) == 100, 30)
+            assert process.poll() is None
+        finally:
+            process.kill()
+            os.close(terminal)
+            os.close(device)
+
+
+def test_an_interrupt_completes_a_record_that_is_larger_than_the_pipe(bootstrap, member):
+    cli, line = Commands(bootstrap), "x" * 900_000 + "\n"
+    cli("produce", "t", stdin=line)
+    blocked = member()
+    eventually(lambda: blocked.stdout.peek(1), 30)
+    blocked.send_signal(signal.SIGINT)
+    assert blocked.wait(30) == 0 and blocked.stdout.read().decode() == line
+    assert cli("consume", "t", "--group", "g").stdout == ""
+
+
+def test_an_outage_does_not_count_while_the_reader_pauses(make_broker):
+    broker = make_broker(group_consumer_heartbeat_interval_ms=300, group_consumer_min_heartbeat_interval_ms=300)
+    cli, text = Commands(broker.bootstrap), "".join(f"{number} ".ljust(1000, "x") + "\n" for number in range(600))
+    cli("topic", "create", "t", "-p", 1)
+    cli("produce", "t", stdin=text)
+    command = [binary(), "consume", "t", "--group", "g", "--request-timeout=3000", "-b", broker.bootstrap]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        try:
+            process.stdout.peek(1)
+            broker.stop()
+            assert b"is unavailable" in next(line for line in process.stderr if b"coordinator" in line)
+            time.sleep(4)
+            broker.start()
+            assert any(b"reconnected" in line for line in process.stderr)
+            assert process.stdout.read().decode() == text and process.wait(30) == 0
+        finally:
+            process.kill()
 
 
 @pytest.mark.parametrize("command", ["topic list", "cluster status", "topic describe missing"])
