@@ -8,6 +8,7 @@ import Platform
 package struct StopSignals {
     /// Readable when a signal waits.
     package let descriptor: Int32
+    private let requests: StopRequests = StopRequests()
 
     package init() {
         descriptor = [SIGTERM, SIGINT].withUnsafeBufferPointer {
@@ -17,7 +18,7 @@ package struct StopSignals {
     }
 
     /// Takes one that waits.
-    package func take() -> Bool { nt_signal_next(descriptor) > 0 }
+    package func take() -> Bool { nt_signal_next(descriptor) > 0 && requests.admitSignal() }
 
     /// Blocks until the first signal, then runs `stop` while a second one is watched for.
     package func waitAndStop(_ stop: @escaping @Sendable () -> Void) {
@@ -39,7 +40,7 @@ package struct StopSignals {
                 pollfd(fd: done, events: Int16(POLLIN), revents: 0),
             ]
             _ = poll(&pollers, 2, -1)
-            if pollers[0].revents != 0, nt_signal_next(descriptor) > 0 { return true }
+            if pollers[0].revents != 0, take() { return true }
             if pollers[1].revents != 0 { return false }
         }
     }

@@ -76,6 +76,22 @@ def test_three_brokers_start_and_stop_together(cluster):
     assert not any(is_alive(line["pid"]) for line in ready)
 
 
+@pytest.mark.parametrize("brokers", [1, 3])
+def test_two_signals_at_once_stop_the_brokers_cleanly(cluster, brokers):
+    cluster.start(brokers=brokers).wait_ready(brokers)
+    cluster.process.send_signal(signal.SIGINT)
+    assert cluster.stop() == 0
+    assert len(list(cluster.directory.rglob(".kafka_cleanshutdown"))) == brokers
+
+
+def test_a_later_signal_ends_a_stop_that_hangs(cluster):
+    stuck = int(cluster.start().wait_ready()[0]["pid"])
+    os.kill(stuck, signal.SIGSTOP)
+    cluster.process.send_signal(signal.SIGINT)
+    time.sleep(1)
+    assert cluster.stop() == 130 and not is_alive(stuck)
+
+
 def test_brokers_do_not_outlive_the_process_that_started_them(cluster):
     ready = cluster.start().wait_ready()
     cluster.process.kill()

@@ -5,6 +5,7 @@ import signal
 import socket
 import subprocess
 import threading
+import time
 from contextlib import closing, contextmanager, suppress
 
 import pytest
@@ -142,6 +143,7 @@ def test_a_shutdown_that_does_not_wait_for_the_command(queue, end):
             eventually(lambda: acknowledge_requests(queue) > before, what="the refund")
             worker.kill()
         else:
+            time.sleep(0.6)  # An earlier signal would count as a duplicate.
             os.kill(worker.pid if end == "second signal" else command, signal.SIGTERM)
         worker.wait(20)
     assert_no_attempt_is_used(queue)

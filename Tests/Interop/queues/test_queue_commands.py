@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import time
 from contextlib import closing
 
 import pytest
@@ -159,6 +160,7 @@ def test_the_first_signal_finishes_the_running_task_and_the_second_releases_it(q
         worker.send_signal(signal.SIGTERM)
         assert any("waiting for 1 running task" in line for line in worker.stderr)
         if signals == 2:
+            time.sleep(0.6)  # An earlier signal would count as a duplicate.
             worker.send_signal(signal.SIGINT)
         else:
             (tmp_path / "go").touch()

@@ -150,7 +150,8 @@ class QueueScenario:
         if not self._running_workers():
             self._start_worker("-j", "4")
         for worker in self._running_workers()[:1]:
-            for number in signals:
+            for index, number in enumerate(signals):
+                time.sleep(0.6 * index)  # An earlier signal would count as a duplicate.
                 worker.send_signal(number)
 
     def consume(self) -> None:

@@ -1,9 +1,9 @@
 import CLinux
 @_exported import ClientSockets
 import Glibc
+import Platform
 import Synchronization
 package import TLS
-import Vocabulary
 
 private let countsHangUp: Atomic<Bool> = Atomic(false)
 
@@ -17,7 +17,7 @@ package func interruptOnHangUp() {
 /// The poller of the tools, which can have thousands of connections. It counts SIGINT and SIGTERM.
 private final class EpollPoller: Poller {
     private(set) var interruptCount: Int = 0
-    private var nextInterruptAt: Instant = now()
+    private let requests: StopRequests = StopRequests()
     let epoll: Int32 = nt_epoll_create()
     private let signals: Int32 = nt_signalfd(
         [SIGINT, SIGTERM, SIGHUP], countsHangUp.load(ordering: .relaxed) ? 3 : 2)
@@ -44,10 +44,9 @@ private final class EpollPoller: Poller {
 
     func remove(_ descriptor: Int32) { nt_epoll_remove(epoll, descriptor) }
 
-    /// `timeout` and wrapper scripts deliver one request to stop as two signals.
     private func countInterrupt() {
-        guard now() >= nextInterruptAt else { return }
-        (interruptCount, nextInterruptAt) = (interruptCount + 1, now().adding(milliseconds: 500))
+        guard requests.admitSignal() else { return }
+        interruptCount += 1
         StalledOutput.didTakeSignal()
     }
 

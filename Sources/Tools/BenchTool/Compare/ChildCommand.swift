@@ -3,6 +3,7 @@ import CLinux
 import ClientRuntime
 import CommandSupport
 import Glibc
+import Platform
 
 /// Runs other commands of this binary, one at a time.
 ///
@@ -15,6 +16,7 @@ final class ChildCommand {
     }
 
     private let signals: Int32 = nt_signalfd([SIGINT, SIGTERM], 2)
+    private let requests: StopRequests = StopRequests()
 
     deinit { close(signals) }
 
@@ -52,7 +54,7 @@ final class ChildCommand {
         while true {
             var waiting = [pipe, signals].map { pollfd(fd: $0, events: Int16(POLLIN), revents: 0) }
             poll(&waiting, 2, -1)
-            if nt_signal_next(signals) > 0 {
+            if nt_signal_next(signals) > 0, requests.admitSignal() {
                 kill(pid, isInterrupted ? SIGKILL : SIGINT)
                 isInterrupted = true
             }
