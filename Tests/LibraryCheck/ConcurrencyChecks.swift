@@ -168,6 +168,25 @@ struct ConcurrencyChecks {
         try expect(consumer.position(of: partition), 3)
     }
 
+    /// Record 2 skips to offset 8 and commits, while record 1 is still running.
+    func commitsAfterSeek() async throws {
+        let (admin, handlers) = (try await fill(10, keys: 10), Handlers())
+        let consumer = try Consumer(cluster, topics: [name], group: name)
+        try await consumer.run(concurrency: 2) { record in
+            if record.offset == 2 {
+                try consumer.seek(record.partition, to: .offset(8))
+                try await consumer.commit()
+                try await expect(committed(admin), 1)
+            }
+            while record.offset == 1, !handlers.finished.contains(2) {
+                try await Task.sleep(for: .milliseconds(5))
+            }
+            try await handlers.handle(record, for: .zero)
+            if record.offset == 9 { consumer.shutDownGracefully() }
+        }
+        try await expect(committed(admin), 10)
+    }
+
     /// A seek that no handler makes always counts, here to before the group's offset.
     func seeksFromOutside() async throws {
         let (_, handlers) = (try await fill(10, keys: 1), Handlers())

@@ -47,6 +47,7 @@ enum LibraryCheck {
         case "concurrent-prefix": try await concurrent.prefix()
         case "concurrent-retries": try await concurrent.retries()
         case "concurrent-prefix-after-seek": try await concurrent.prefixAfterSeek()
+        case "concurrent-commits": try await concurrent.commitsAfterSeek()
         case "concurrent-seeks": try await concurrent.seeksFromOutside()
         case "concurrent-submits": try await concurrent.shortLivedSubmitters()
         case "close-beside-flush": try await concurrent.closesBesideFlush()

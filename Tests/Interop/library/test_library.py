@@ -41,7 +41,7 @@ def test_the_manual_quotes_the_compiled_examples():
     ["admin", "failures", "positions", "seeks", "commits", "close-during-join", "transactions", "tasks"]
     + ["receipts", "assignments", "rebalances", "recreated-input", "concurrent-order", "concurrent-prefix"]
     + ["concurrent-skips", "concurrent-retries", "concurrent-seeks", "concurrent-submits"]
-    + ["concurrent-prefix-after-seek"],
+    + ["concurrent-prefix-after-seek", "concurrent-commits"],
 )
 def test_scenario(cluster, scenario):
     check(scenario, cluster.servers[0].bootstrap)

@@ -307,10 +307,12 @@ package final class AssignedPartitions {
     }
 
     /// The seeks that a commit of these checkpoints leaves out.
-    func omittedSeeks(from checkpoints: Checkpoints) -> Set<TopicPartition> {
+    /// - Parameter includesHeld: false leaves out those that only wait for earlier records to be confirmed.
+    func omittedSeeks(from checkpoints: Checkpoints, includesHeld: Bool = true) -> Set<TopicPartition> {
         droppedSeeks.union(
             places {
                 $0.hasUncommittedSeek && !$0.includesSeek(checkpoints[$0.place]) && seeks[$0.place] == nil
+                    && (includesHeld || !$0.isHeld)
             })
     }
 

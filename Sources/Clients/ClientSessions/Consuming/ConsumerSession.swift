@@ -117,7 +117,7 @@ package final class ConsumerSession: ClientSession {
         let deadline = now.adding(milliseconds: cluster.settings.requestTimeoutMs)
         if let checkpoints { return group.commit(checkpoints, by: deadline, then: finish) }
         let all = partitions.prepareCommit(includesHeld: includesHeld)
-        let omitted = partitions.omittedSeeks(from: all)
+        let omitted = partitions.omittedSeeks(from: all, includesHeld: includesHeld)
         group.commit(all, by: deadline) { [partitions] result in
             if case .failure(SessionError.unknownTopic) = result { partitions.dropRevoked(refused: all) }
             guard case .success = result else { return finish(result) }

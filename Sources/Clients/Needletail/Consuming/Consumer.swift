@@ -276,7 +276,8 @@ public final class Consumer: AsyncSequence, Sendable {
     // MARK: - Positions
 
     /// Commits all records that the consumer has returned, and the positions of its seeks.
-    /// That includes a record whose handler is still running, except in ``run(concurrency:_:)``.
+    /// That includes a record whose handler is still running, except in ``run(concurrency:_:)``. There, a seek past
+    /// an unfinished record is left to a later commit.
     /// - Throws: `conflict` if some of their partitions have moved to another member, or the coordinator does not know
     ///   their topic. The others are committed.
     public func commit() async throws {
