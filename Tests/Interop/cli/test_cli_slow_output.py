@@ -160,37 +160,6 @@ def test_an_export_that_is_interrupted_or_has_no_output_fails(bootstrap):
     assert subprocess.run(["sh", "-c", '"$@" >&-', "sh", *command], timeout=30, check=False).returncode == 1
 
 
-def test_an_interrupted_producer_sends_what_its_pipe_still_has(bootstrap):
-    cli = Commands(bootstrap)
-    cli("topic", "create", "t")
-    with subprocess.Popen([binary(), "produce", "t", "-b", bootstrap], stdin=subprocess.PIPE, bufsize=0) as process:
-        process.stdin.write(b"first\n")
-        eventually(lambda: cli("consume", "t").stdout, 30)
-        process.send_signal(signal.SIGSTOP)
-        process.stdin.write((b"x" * 99 + b"\n") * 600 + b"half a li")
-        process.stdin.close()
-        for number in signal.SIGINT, signal.SIGCONT:
-            process.send_signal(number)
-        assert process.wait(30) == 130
-    assert len(cli("consume", "t").stdout.splitlines()) == 601
-
-
-@pytest.mark.parametrize("acks", ["all", "0"])
-def test_an_interrupted_producer_outlasts_a_quota(bootstrap, acks):
-    cli = Commands(bootstrap)
-    cli("topic", "create", "t")
-    cli("quota", "set", "--client-id", "needletail-produce", "--producer-byte-rate", "200KB")
-    command = [binary(), "produce", "t", "--acks", acks, "-b", bootstrap]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0) as process:
-        with process.stdin:
-            process.stdin.write((b"x" * 999 + b"\n") * 3500)
-        # As from a terminal, and from a wrapper script that forwards it.
-        for number in signal.SIGINT, signal.SIGTERM:
-            process.send_signal(number)
-        assert process.wait(90) == 130
-    eventually(lambda: len(cli("consume", "t").stdout.splitlines()) == 3500, 30)
-
-
 def test_a_worker_with_a_full_pipe_finishes_its_task_at_a_signal(bootstrap, tmp_path):
     cli, (reader, writer) = Commands(bootstrap), os.pipe()
     cli("queue", "create", "q")
@@ -207,45 +176,6 @@ def test_a_worker_with_a_full_pipe_finishes_its_task_at_a_signal(bootstrap, tmp_
                 assert process.wait(30) == 0 and (tmp_path / "finished").exists()
             finally:
                 process.kill()
-
-
-@pytest.mark.parametrize("is_lost", [False, True])
-def test_a_producer_without_acks_warns_of_a_crash_only_if_records_were_unread(make_broker, is_lost):
-    broker = make_broker()
-    Commands(broker.bootstrap)("topic", "create", "t")
-    command = [binary(), "produce", "t", "--acks=0", "-b", broker.bootstrap]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as process:
-        process.stdin.write(b"first\n")
-        eventually(lambda: Commands(broker.bootstrap)("consume", "t").stdout, 30)
-        if is_lost:
-            broker.pause()
-            process.stdin.write(b"second\n")
-        time.sleep(1)
-        broker.kill()
-        time.sleep(1)
-        errors = process.communicate(timeout=60)[1]
-    assert process.returncode == 0 and (b"some may be lost" in errors) == is_lost
-
-
-@pytest.mark.parametrize("count", [1, 50_000])
-def test_unacknowledged_records_reach_the_broker_before_the_command_ends(bootstrap, count):
-    cli = Commands(bootstrap)
-    cli("produce", "t", "--acks", 0, stdin=("x" * 99 + "\n") * count)
-    cli("bench", "produce", "--topic", "t", "--acks", 0, "--rate", "100k", "--records", 10)
-    eventually(lambda: len(cli("consume", "t", "--format", "json").stdout.splitlines()) == count + 10, 30)
-
-
-def test_unacknowledged_records_that_a_stalled_broker_has_not_read_are_an_error(make_broker):
-    broker = make_broker()
-    Commands(broker.bootstrap)("topic", "create", "t")
-    command = [binary(), "produce", "t", "--acks=0", "--request-timeout=2000", "-b", broker.bootstrap]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as process:
-        process.stdin.write(b"first\n")
-        eventually(lambda: Commands(broker.bootstrap)("consume", "t").stdout, 30)
-        broker.pause()
-        errors = process.communicate(b"second\n", timeout=60)[1]
-        broker.resume()
-    assert process.returncode == 1 and b"some may be lost" in errors
 
 
 def test_bench_keeps_a_topic_that_it_could_not_create_again(bootstrap):

@@ -30,7 +30,7 @@ package final class ProduceLoop {
     private var progress: (count: Int, time: Instant)?
     /// More than a pipe and the line reader hold. A writer that gets beyond it was not interrupted.
     private static let lateBytesMax = 4 << 20
-    private static let graceMs: Int64 = 3000
+    package static let graceMs: Int64 = 3000
     private static let quietMs: Int64 = 500
     private var isUnauthorized = false
 
@@ -74,11 +74,15 @@ package final class ProduceLoop {
         deadline = .distantFuture
     }
 
-    /// Control-C also ends the writer of a pipe, which may count the pipe's contents as done. So those are still read.
+    /// Control-C also ends the writer of a pipe or socket, which may count its contents as done. So those are still read.
+    package var readsAfterInterrupt: Bool {
+        var status = stat()
+        return fstat(STDIN_FILENO, &status) == 0 && [S_IFIFO, S_IFSOCK].contains(status.st_mode & S_IFMT)
+    }
+
     private func hasGivenUpReading() -> Bool {
         guard driver.isInterrupted else { return false }
-        var status = stat()
-        guard fstat(STDIN_FILENO, &status) == 0, status.st_mode & S_IFMT == S_IFIFO else { return true }
+        guard readsAfterInterrupt else { return true }
         var ends = readEnds ?? (now().adding(milliseconds: Self.graceMs), now().adding(milliseconds: Self.quietMs))
         if waiting != nil, lateBytes < Self.lateBytesMax { ends.latest = min(stallDeadline(), now().adding(milliseconds: Self.graceMs)) }
         readEnds = ends
@@ -87,11 +91,11 @@ package final class ProduceLoop {
         return true
     }
 
-    /// An interrupted command waits for a slow or throttling broker, but not for one that is gone.
+    /// An interrupted command waits for a slow or throttling broker until the delivery timeout, but not for one that is gone.
     private func stallDeadline() -> Instant {
         let time: Instant = progress.flatMap { $0.count == delivered ? $0.time : nil } ?? now()
         progress = (delivered, time)
-        return time.adding(milliseconds: session.cluster.outage == nil ? max(Self.graceMs, session.cluster.settings.requestTimeoutMs) : Self.graceMs)
+        return session.cluster.outage == nil ? .distantFuture : time.adding(milliseconds: Self.graceMs)
     }
 
     /// - Returns: whether the producer takes no more for now.
@@ -164,7 +168,8 @@ package final class ProduceLoop {
             if now() >= giveUpAt { break }
             if driver.isInterrupted { noticeAt = noticeAt ?? now().adding(milliseconds: 1000) }
             if now() >= noticeAt ?? .distantFuture {
-                complain("waiting for \(accepted - delivered - failed) buffered records; interrupt again to give them up")
+                let records = session.isIdle ? "the broker to read the last records" : "\(accepted - delivered - failed) buffered records"
+                complain("waiting for \(records); interrupt again to give them up")
                 noticeAt = .distantFuture
             }
             driver.turn(until: min(giveUpAt, noticeAt ?? giveUpAt))

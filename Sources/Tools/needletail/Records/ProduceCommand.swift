@@ -75,6 +75,7 @@ struct ProduceCommand: ParsableCommand {
         settings.seed = UInt64(truncatingIfNeeded: wallClock().milliseconds)
         var cluster = try connection.settings(clientID: "needletail-produce")
         cluster.allowsTopicCreation = true
+        cluster.confirmationTimeoutMs = deliveryTimeout
         try connection.target().allow(.change)
         let parser = try encoding.wrap(input.parser, topic: topic, connection)
         let timestamps = input.format == .json ? TimestampWatch(parser) : nil

@@ -39,6 +39,7 @@ extension ProduceLoop {
         driver.with(0) { session, _ in session.follow(topic) }
         var limit = now().adding(milliseconds: Self.placeTimeoutMs)
         let lookupLimit = now().adding(milliseconds: session.cluster.settings.requestTimeoutMs)
+        var giveUpAt: Instant = .distantFuture
         while true {
             if driver.isResolving, now() < lookupLimit {
                 limit = now().adding(milliseconds: Self.placeTimeoutMs)
@@ -56,7 +57,14 @@ extension ProduceLoop {
             if let reason = cluster.unreachable {
                 throw Failure.unavailable(reason)
             }
-            if driver.isInterrupted { throw ExitCode(130) }
+            if driver.isInterrupted {
+                guard readsAfterInterrupt else { throw ExitCode(130) }
+                giveUpAt = min(giveUpAt, now().adding(milliseconds: Self.graceMs))
+            }
+            if now() >= giveUpAt || driver.interruptCount > 1 {
+                complain("warning: interrupted before the topic was found; standard input was not sent")
+                throw ExitCode(130)
+            }
             guard now() < limit else {
                 throw cluster.viewAge == 0
                     ? Failure.unavailable("no response from the broker; is it running?")
@@ -64,7 +72,7 @@ extension ProduceLoop {
                         "topic \(topic) does not exist; create it: needletail topic create \(Escape.shellWord(topic))"
                     )
             }
-            driver.turn(until: limit)
+            driver.turn(until: min(limit, giveUpAt))
         }
     }
 
@@ -87,7 +95,9 @@ extension ProduceLoop {
                 "warning: a connection ended with unacknowledged records, so some may be lost; use --acks all"
             )
         }
-        let isUnconfirmed = session.cluster.failedConfirmationCount > earlierUnconfirmedCount
+        let isUnconfirmed =
+            session.cluster.failedConfirmationCount > earlierUnconfirmedCount
+            || session.cluster.hasUnconfirmedSends
         if isUnconfirmed {
             complain(
                 "error: a broker did not confirm that it has read the records, so some may be lost; use --acks all"
