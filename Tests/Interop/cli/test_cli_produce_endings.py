@@ -14,6 +14,11 @@ from Support.broker import binary, eventually, suspend
 from Support.clients.commands import Commands
 
 
+def handles_interrupts(pid):
+    blocked = re.search(r"SigBlk:\s*(\w+)", Path(f"/proc/{pid}/status").read_text())[1]
+    return int(blocked, 16) & 1 << signal.SIGINT - 1
+
+
 @pytest.fixture
 def bootstrap(make_broker):
     return make_broker().bootstrap
@@ -46,7 +51,7 @@ def test_an_interrupt_before_the_first_response_sends_the_input_or_says_otherwis
     with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as process:
         with process.stdin:
             process.stdin.write(b"first\n")
-        eventually(lambda: re.search("ep_?poll", Path(f"/proc/{process.pid}/wchan").read_text()), 30)
+        eventually(lambda: handles_interrupts(process.pid), 30)
         process.send_signal(signal.SIGINT)
         time.sleep(0.3)
         if not resumes:
