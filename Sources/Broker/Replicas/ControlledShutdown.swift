@@ -9,7 +9,7 @@ import Vocabulary
 /// The controller may not respond in time. The broker then stops the writes itself and lets its followers catch up, so
 /// that the later election loses nothing.
 final class ControlledShutdown {
-    /// For the followers' first progress, and for each later one.
+    /// For a follower to appear in the metadata, for its first progress, and for each later one.
     private static let followerWaitMs: Int64 = 2000
     private static let stallMs: Int64 = 5000
     private static let checkMs: Int64 = 10
@@ -44,13 +44,17 @@ final class ControlledShutdown {
     private func awaitFollowers(until deadline: Instant, atLatest end: Instant, lastLag: Int64) {
         let running: [BrokerID] = loop.image.brokersByID.filter { !$0.isFenced && !$0.isShuttingDown }.map(
             \.id)
-        var lag: Int64 = 0
+        var (lag, risksRecords): (Int64, Bool) = (0, false)
         // Internal topics are written with acks=all.
         for partition in loop.schedule.partitions() where !TopicName.isInternal(partition.id.topic) {
             lag += partition.stopWrites(running: running)
+            // In a rolling restart, a follower can be running before this broker's metadata says so.
+            risksRecords = risksRecords || partition.risksAcknowledgedRecords
         }
-        let next: Instant = lag < lastLag ? min(end, loop.now.adding(milliseconds: Self.stallMs)) : deadline
-        if lag == 0 || loop.now >= next { return loop.broker.quorum.handedOver() }
+        let waitMs: Int64? =
+            lastLag == 0 && lag > 0 ? Self.followerWaitMs : lag > 0 && lag < lastLag ? Self.stallMs : nil
+        let next: Instant = waitMs.map { min(end, loop.now.adding(milliseconds: $0)) } ?? deadline
+        if lag == 0 && !risksRecords || loop.now >= next { return loop.broker.quorum.handedOver() }
         loop.after(ms: Self.checkMs) { [self, lag] in awaitFollowers(until: next, atLatest: end, lastLag: lag)
         }
     }

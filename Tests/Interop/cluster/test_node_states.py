@@ -7,6 +7,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 
+import pytest
+
 from Support.broker import eventually, free_port, needletail
 from Support.clients.http_api import API
 from Support.clients.librdkafka import Producer
@@ -221,7 +223,8 @@ def test_a_leader_that_stops_without_a_controller_lets_its_follower_catch_up(new
         old.start(40)
 
 
-def test_a_stopping_leader_waits_for_a_follower_that_is_gaining(new_cluster):
+@pytest.mark.parametrize("has_stale_metadata", [False, True])
+def test_a_stopping_leader_waits_for_a_follower_that_is_gaining(new_cluster, has_stale_metadata):
     cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES | {"replica.fetch.max.bytes": 100_000}).start()
     cluster.create("t", [[1, 2]], {"min.insync.replicas": "2", "leader.replication.throttled.replicas": "*"})
     cluster.tool("config", "set", "--cluster", "leader.replication.throttled.rate=1000000")
@@ -231,9 +234,16 @@ def test_a_stopping_leader_waits_for_a_follower_that_is_gaining(new_cluster):
     for _ in range(600):
         producer.produce("t", bytes(10_000))
     assert producer.flush(30) == 0
+    if has_stale_metadata:
+        leader.pause()
     follower.start(40)
-    leader.stop()
+    leader.process.terminate()
+    leader.resume()
+    leader.process.wait(30)
+    assert leader.stop() == 0
     eventually(lambda: leaders(cluster) == [2], 30)
+    # The follower may have got the records without joining the ISR. They are then committed only with a second replica.
+    leader.start(40)
     assert len(cluster.values("t")[0]) == 600
 
 
