@@ -12,9 +12,9 @@ package struct Cluster: Sendable {
         package var bootstrap: [Endpoint]
         package var clientID = "needletail"
         package var requestTimeoutMs: Int64 = 30_000
-        /// Replaces `requestTimeoutMs` while a broker may still be reading acks=0 requests, which a quota can slow down.
+        /// Extends `requestTimeoutMs` while a broker may still be reading acks=0 requests, which a quota can slow down.
         /// A timeout closes the connection, and loses them.
-        package var confirmationTimeoutMs: Int64?
+        package var confirmationTimeoutMs: Int64 = 0
         package var connectTimeoutMs: Int64 = 10_000
         package var backoffMinMs: Int64 = 50
         package var backoffMaxMs: Int64 = 1_000
@@ -171,7 +171,7 @@ package struct Cluster: Sendable {
 
     /// Sends the call, or keeps it until the connection is there. Tokens of the caller's are 0 and up.
     package mutating func send(_ call: any ClientCall, to target: Target, token: Int, at now: Instant) {
-        let timeoutMs: Int64 = (hasUnconfirmedSends ? settings.confirmationTimeoutMs : nil) ?? settings.requestTimeoutMs
+        let timeoutMs: Int64 = max(settings.requestTimeoutMs, hasUnconfirmedSends ? settings.confirmationTimeoutMs : 0)
         enqueue(Queued(call: call, token: token, deadline: now.adding(milliseconds: timeoutMs)), to: target, at: now)
     }
 

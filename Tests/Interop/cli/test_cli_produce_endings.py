@@ -107,7 +107,8 @@ def test_unacknowledged_records_reach_the_broker_before_the_command_ends(bootstr
 def test_unacknowledged_records_that_a_stalled_broker_has_not_read_are_an_error(make_broker):
     broker = make_broker()
     Commands(broker.bootstrap)("topic", "create", "t")
-    command = [binary(), "produce", "t", "--acks=0", "--delivery-timeout=2000", "-b", broker.bootstrap]
+    timeouts = ["--request-timeout=2000", "--delivery-timeout=2000"]
+    command = [binary(), "produce", "t", "--acks=0", *timeouts, "-b", broker.bootstrap]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as process:
         process.stdin.write(b"first\n")
         eventually(lambda: Commands(broker.bootstrap)("consume", "t").stdout, 30)
@@ -115,6 +116,22 @@ def test_unacknowledged_records_that_a_stalled_broker_has_not_read_are_an_error(
         errors = process.communicate(b"second\n", timeout=60)[1]
         broker.resume()
     assert process.returncode == 1 and b"some may be lost" in errors
+
+
+def test_a_short_delivery_timeout_does_not_close_the_connection_to_a_paused_broker(make_broker):
+    broker = make_broker()
+    cli = Commands(broker.bootstrap)
+    cli("topic", "create", "t")
+    command = [binary(), "produce", "t", "--acks=0", "--delivery-timeout=2000", "-b", broker.bootstrap]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as process:
+        process.stdin.write(b"first\n")
+        eventually(lambda: cli("consume", "t").stdout, 30)
+        broker.pause()
+        process.stdin.write(b"second\n")
+        time.sleep(3)
+        broker.resume()
+        errors = process.communicate(timeout=60)[1]
+    assert process.returncode == 0 and b"may be lost" not in errors
 
 
 def test_giving_up_unacknowledged_records_is_an_error(make_broker):
