@@ -12,7 +12,7 @@ struct Start: ParsableCommand {
         discussion: """
             The file uses Kafka's property names; see docs/reference/configuration.md. The broker prints one line to \
             standard output when it is ready. Logs go to standard error. SIGTERM or SIGINT starts a controlled \
-            shutdown, and a second signal exits immediately.
+            shutdown, and another one at least half a second later exits immediately.
 
             With --env, the broker reads the variables of the Apache, Confluent and Bitnami Kafka images, and \
             formats empty log directories.
