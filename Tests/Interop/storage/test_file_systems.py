@@ -9,6 +9,7 @@ import pytest
 from Support.broker import BrokerDied, eventually, needletail
 from Support.clients.clients import create_topic
 from Support.cluster import Cluster, logged
+from Support.faults.isolation import copied_mounts
 from Support.faults.loop_volume import LoopVolume
 from Support.formats.wire import Connection, batch
 
@@ -62,7 +63,8 @@ def test_the_page_cache_marker_changes_with_a_remount_and_not_with_a_kill(volume
         seen.append(eventually(lambda: marker.exists() and marker.read_text(), what="the marker"))
         broker.kill()
         if remounts:
-            volume.remount()
+            with copied_mounts():
+                volume.remount()
         broker.start()
     assert seen[0] == seen[1] != seen[2]
 

@@ -13,6 +13,7 @@ from Support.broker import eventually, needletail
 from Support.clients.clients import create_topic
 from Support.clients.librdkafka import Consumer, Producer
 from Support.cluster import SHORT_WAITS
+from Support.faults.isolation import copied_mounts
 from Support.faults.modelled_volume import Profile, VolumeUnavailable, modelled_volume
 
 # Small enough for a busy machine to saturate it.
@@ -115,6 +116,19 @@ def test_records_that_left_the_journal_survive_power_cuts(make_broker, file_syst
             volume.remount()
             broker.start(60)
         assert acknowledged.items() <= stored(broker).items()
+
+
+@pytest.mark.parametrize("file_system", ["ext4", "xfs"])
+def test_a_volume_recovers_from_a_power_cut_while_another_namespace_has_its_mount(file_system):
+    with ExitStack() as stack:
+        volume = enter_volume(stack, file_system)
+        stack.enter_context(copied_mounts())
+        (volume.path / "synced").write_text("kept")
+        volume.sync()
+        volume.cut_power()
+        volume.remount()
+        assert (volume.path / "synced").read_text() == "kept"
+        (volume.path / "new").write_text("writable")
 
 
 def test_status_and_metrics_say_when_the_disk_is_the_limit(make_broker):

@@ -41,6 +41,15 @@ def private_network() -> Iterator[None]:
             assert _libc.setns(original.fileno(), CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
 
 
+@contextmanager
+def copied_mounts() -> Iterator[None]:
+    """Keeps a mount namespace with copies of the current mounts, as a test that runs at the same time may."""
+    command = ["unshare", "--mount", "sh", "-c", "echo ready; exec cat"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as child:
+        assert child.stdout and child.stdout.readline() == "ready\n"
+        yield
+
+
 def with_mounts(*mounts: Sequence[Word]) -> list[str]:
     """A command prefix that first runs `mount` with each argument list. Only that command sees the mounts."""
     script = "".join(f"mount {shlex.join(map(str, mount))} && " for mount in mounts)

@@ -7,7 +7,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from Support.broker import eventually
+from Support.faults.mounts import unmount_everywhere
 
 # The smallest size that mkfs.xfs accepts.
 SIZE = "300M"
@@ -41,7 +41,7 @@ class LoopVolume:
 
     def remount(self) -> None:
         """Empties the page cache, as a reboot does."""
-        eventually(lambda: subprocess.run(["umount", self.path], check=False).returncode == 0, 20, what="umount")
+        unmount_everywhere(self.path, lambda: not run("losetup", "--associated", self._image))
         run("mount", "-o", "loop", self._image, self.path)
 
     def freeze(self) -> None:

@@ -8,6 +8,7 @@ A child process in its own session mounts the volume, and removes it when its st
 therefore also happens if the caller is interrupted or killed.
 """
 
+import errno
 import fcntl
 import json
 import os
@@ -23,7 +24,7 @@ from dataclasses import astuple, dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from Support.broker import eventually
+from Support.faults.mounts import unmount_everywhere
 
 # Without a limit, the page cache of a large machine absorbs a whole run, and retention deletes it unwritten.
 DIRTY_BYTES = 256 << 20
@@ -82,8 +83,7 @@ class ModelledVolume:
         """Empties the page cache. No process may be using the volume."""
         rows = (line.split() for line in Path("/proc/self/mounts").read_text().splitlines())
         device, file_system = next((row[0], row[2]) for row in rows if row[1] == str(self.path))
-        # The kernel closes the io_uring files of a killed process a moment later.
-        eventually(lambda: not subprocess.run(["umount", self.path], check=False).returncode, 20, what="umount")
+        unmount_everywhere(self.path, lambda: _is_unused(device))
         _run("mount", "-t", file_system, device, self.path)
 
 
@@ -125,6 +125,16 @@ def _check_machine(file_system: str) -> None:
 
 def _run(*words: object) -> str:
     return subprocess.run(list(map(str, words)), check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+
+
+def _is_unused(device: str) -> bool:
+    try:
+        os.close(os.open(device, os.O_RDONLY | os.O_EXCL))
+    except OSError as error:
+        if error.errno != errno.EBUSY:
+            raise
+        return False
+    return True
 
 
 def _unmount(path: Path) -> None:
