@@ -37,9 +37,10 @@ TEST_SECONDS += int(float(os.environ.get("REPLICATION_SECONDS", 0)))
 
 
 def pytest_sessionstart(session):
-    # Under nohup, child processes would inherit the ignored signal. They do not inherit a handler.
-    if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
-        signal.signal(signal.SIGHUP, lambda *_: None)
+    # nohup ignores SIGHUP, and a script's `&` ignores SIGINT. Child processes would inherit that, but not a handler.
+    for number in signal.SIGHUP, signal.SIGINT:
+        if signal.getsignal(number) == signal.SIG_IGN:
+            signal.signal(number, lambda *_: None)
     if session.config.option.collectonly:
         return
     if not is_reference() and not os.access(binary(), os.X_OK):
