@@ -73,6 +73,9 @@ package struct LeaderReplica: Sendable {
     /// agreed, and may elect it. So does one that is proposed to leave, until that is committed. Source: KIP-497.
     private enum Standing { case out, joining, inSync }
 
+    /// The broker is shutting down, and this is what the partition does meanwhile.
+    private enum Shutdown { case takesWrites, rejectsWrites }
+
     private struct Follower {
         let id: BrokerID
         var report = FollowerReport(end: 0, durable: 0)
@@ -120,6 +123,7 @@ package struct LeaderReplica: Sendable {
     private var waitingSince: Instant?
     private var areCommitsStalled = false
     private static let stallMs: Int64 = 1000
+    private var shutdown: Shutdown?
     private var isProposing = false
     /// The last proposal added a follower and was refused.
     private var wasExpansionRefused = false
@@ -229,6 +233,12 @@ package struct LeaderReplica: Sendable {
     private func joins(_ follower: Follower) -> Bool {
         follower.standing != .inSync && position(of: follower) >= max(highWatermark, termStart, follower.rejoinsAt)
             && follower.report.start >= startOffset && isAdmissible(follower) && !lacksUncommittedBacklog(follower)
+            && !wouldLeadWithoutRecords(follower)
+    }
+
+    /// A follower that joins during a shutdown is elected next, and the leader may no longer wait for it.
+    private func wouldLeadWithoutRecords(_ follower: Follower) -> Bool {
+        shutdown == .takesWrites || shutdown == .rejectsWrites && follower.report.end < promisedEnd
     }
 
     /// The high watermark can stand while acks=1 writes go on. A replica that joined there and then led would delete them all.
@@ -368,12 +378,18 @@ package struct LeaderReplica: Sendable {
     /// Below the minimum ISR, followers outside it may be eligible leaders (KIP-966).
     private var hasELR: Bool { inSyncCount < requiredInSync(inSyncMin) }
 
-    private func successors(running: [BrokerID]) -> [Follower] { followers.filter { $0.standing == .inSync || hasELR && running.contains($0.id) } }
-    func hasSuccessors(running: [BrokerID]) -> Bool { !successors(running: running).isEmpty }
+    private func successors(running: [BrokerID]) -> [Follower] { followers.filter { $0.standing != .out || hasELR && running.contains($0.id) } }
+
+    /// - Returns: whether the writes must end, because a follower can be elected.
+    mutating func prepareShutdown(running: [BrokerID]) -> Bool {
+        if shutdown != .rejectsWrites { shutdown = successors(running: running).isEmpty ? .takesWrites : .rejectsWrites }
+        return shutdown == .rejectsWrites
+    }
+
     func lagOfSuccessors(running: [BrokerID]) -> Int64 { successors(running: running).reduce(0) { $0 + max(0, promisedEnd - $1.report.end) } }
 
     /// A replica that can be elected lacks records that may have been acknowledged with acks=1.
-    var risksAcknowledged: Bool { followers.contains { ($0.standing == .inSync || hasELR) && $0.report.end < promisedEnd } }
+    var risksAcknowledged: Bool { followers.contains { ($0.standing != .out || hasELR) && $0.report.end < promisedEnd } }
 
     /// Each in-sync follower has fetched in this leader epoch.
     var hasHeardFromISR: Bool { followers.allSatisfy { $0.standing != .inSync || $0.report.brokerEpoch >= 0 } }

@@ -65,7 +65,7 @@ extension Partition {
     /// - Returns: how many acknowledged records they lack in all. A write in progress counts as one.
     package func stopWrites(running: [BrokerID]) -> Int64 {
         let hasFollowers: Bool = withState { state in
-            guard state.leader?.hasSuccessors(running: running) == true else { return false }
+            guard state.prepareShutdown(running: running) else { return false }
             if state.handover.phase == .idle || state.handover.phase == .starting {
                 state.handover.phase = .stopped
             }

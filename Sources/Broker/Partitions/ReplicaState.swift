@@ -248,6 +248,11 @@ struct ReplicaState: Sendable {
         return (proposalInFlight, wake)
     }
 
+    /// - Returns: whether this is a leader whose writes must end.
+    mutating func prepareShutdown(running: [BrokerID]) -> Bool {
+        leader?.prepareShutdown(running: running) == true
+    }
+
     /// Only an older controller grants a proposal without a new partition epoch. Other grants arrive in `assign`.
     mutating func granted(_ proposal: PartitionProposal, _ state: PartitionState) -> LoopMask {
         state.partitionEpoch == partitionEpoch && complete(proposal) ? applyISR(of: state) : 0

@@ -1,0 +1,45 @@
+import Testing
+import Vocabulary
+
+@testable import Partitions
+
+struct StoppingLeaderTests {
+    /// Ten records are committed, and five more are acknowledged with acks=1.
+    private func leader(isr: [BrokerID]) -> LeaderReplica {
+        var leader = LeaderReplica(endOffset: 10, durableOffset: 10, highWatermark: 10, writeCaching: false)
+        _ = leader.step(.committed(followers: [2, 3], isr: isr))
+        _ = leader.step(.appended(endOffset: 15))
+        leader.acknowledgedEnd = 15
+        return leader
+    }
+
+    private func proposal(of leader: inout LeaderReplica, afterFollowerReaches end: Offset) -> [BrokerID]? {
+        let report = FollowerReport(end: end, durable: end, brokerEpoch: 7)
+        return leader.step(.reported(by: 2, report, at: Instant(nanoseconds: 1))).proposal?.map(\.broker)
+    }
+
+    @Test func `it waits for a follower whose ISR change is pending`() {
+        var leader = leader(isr: [])
+        #expect(proposal(of: &leader, afterFollowerReaches: 10) == [2])
+        let endsWrites = leader.prepareShutdown(running: [])
+        #expect(endsWrites && leader.lagOfSuccessors(running: []) == 5 && leader.risksAcknowledged)
+        _ = proposal(of: &leader, afterFollowerReaches: 15)
+        #expect(leader.lagOfSuccessors(running: []) == 0 && !leader.risksAcknowledged)
+    }
+
+    @Test func `it admits no follower while it takes writes`() {
+        var leader = leader(isr: [])
+        let endsWrites = leader.prepareShutdown(running: [2])
+        #expect(!endsWrites)
+        #expect(proposal(of: &leader, afterFollowerReaches: 15) == nil)
+        #expect(leader.step(.looked(at: Instant(nanoseconds: 2), lagMaxMs: 30_000)).proposal == nil)
+    }
+
+    @Test func `once its writes have ended, it admits a follower that has every acknowledged record`() {
+        var leader = leader(isr: [3])
+        let endsWrites = leader.prepareShutdown(running: [2, 3])
+        #expect(endsWrites)
+        #expect(proposal(of: &leader, afterFollowerReaches: 14) == nil)
+        #expect(proposal(of: &leader, afterFollowerReaches: 15) == [2, 3])
+    }
+}
