@@ -211,9 +211,9 @@ def test_a_broker_at_its_connection_limit_is_not_demoted(unstarted, limit):
     with ExitStack() as stack, Connection(controller.address) as link:
         for _ in range(120):
             stack.enter_context(socket.create_connection(full.address))
-        # A late follower makes the leader probe all its peers.
+        # A late follower makes the leader probe all its peers, within 1.35 s. The session timeout is 3 s.
         other.pause()
-        threading.Timer(1.2, other.resume).start()
+        threading.Timer(2, other.resume).start()
         link.produce("t", 0, batch([b"x"]))
         time.sleep(4)
     assert logged(controller, "Cannot reach", f"broker.id={full.number}")
