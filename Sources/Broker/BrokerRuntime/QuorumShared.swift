@@ -16,6 +16,8 @@ package final class QuorumShared: Sendable {
 
     /// The longest time for which a leader that is stopping keeps its role, so that its successor can catch up.
     package static let handoverMaxMs: Int64 = 10_000
+    /// Before that, how long it waits for the followers of a new leadership to fetch.
+    package static let firstFetchWaitMs: Int64 = 2000
 
     private let handoverNanoseconds: Atomic<Int64> = Atomic(.min / 2)
     /// When this broker last began to hand over a partition.

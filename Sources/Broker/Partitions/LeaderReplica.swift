@@ -386,6 +386,8 @@ package struct LeaderReplica: Sendable {
         return shutdown == .rejectsWrites
     }
 
+    mutating func endWrites() { shutdown = .rejectsWrites }
+
     func lagOfSuccessors(running: [BrokerID]) -> Int64 { successors(running: running).reduce(0) { $0 + max(0, promisedEnd - $1.report.end) } }
 
     /// A replica that can be elected lacks records that may have been acknowledged with acks=1.

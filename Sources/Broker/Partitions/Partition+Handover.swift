@@ -61,6 +61,11 @@ extension Partition {
         }
     }
 
+    /// Whether this replica does not lead in `epoch` yet, or an in-sync follower has not fetched from it.
+    package func awaitsFirstFetch(in epoch: LeaderEpoch) -> Bool {
+        withState { !$0.isOffline && ($0.leaderEpoch < epoch || $0.leader?.hasHeardFromISR == false) }
+    }
+
     /// Ends the writes to a leader whose followers can be elected after it.
     /// - Returns: how many acknowledged records they lack in all. A write in progress counts as one.
     package func stopWrites(running: [BrokerID]) -> Int64 {

@@ -50,6 +50,8 @@ struct ReplicaState: Sendable {
     /// The control loop checks the ISR for stalls.
     private var isWatched: Bool = false
     private var isOutsideISR: Bool = false
+    /// The broker may no longer wait for followers, so a later leader epoch takes no writes.
+    private var isShuttingDown: Bool = false
     /// The log end after the last append that was catching up.
     var backlogEnd: Offset = 0
     var isClosedForMove: Bool = false
@@ -107,6 +109,10 @@ struct ReplicaState: Sendable {
             leader = LeaderReplica(
                 endOffset: log.end, durableOffset: durable.value, highWatermark: highWatermark,
                 writeCaching: writeCaching, inSyncMin: inSyncMin, startOffset: log.start)
+            if isShuttingDown {
+                leader?.endWrites()
+                handover.phase = .stopped
+            }
         }
         return applyISR(of: state)
     }
@@ -250,7 +256,8 @@ struct ReplicaState: Sendable {
 
     /// - Returns: whether this is a leader whose writes must end.
     mutating func prepareShutdown(running: [BrokerID]) -> Bool {
-        leader?.prepareShutdown(running: running) == true
+        isShuttingDown = true
+        return leader?.prepareShutdown(running: running) == true
     }
 
     /// Only an older controller grants a proposal without a new partition epoch. Other grants arrive in `assign`.

@@ -20,11 +20,34 @@ final class ControlledShutdown {
     init(loop: ControlEnvironment, roles: ReplicaRoles) { (self.loop, self.roles) = (loop, roles) }
 
     func begin(_ controller: ControllerClient, waitMs: Int64) {
-        let own: BrokerID = loop.nodeID
         loop.broker.quorum.beginStopping()
-        // A follower reports too, or it could be elected while it exits.
+        awaitFirstFetches(until: loop.now.adding(milliseconds: QuorumShared.firstFetchWaitMs)) { [self] in
+            report(to: controller, waitMs: waitMs)
+        }
+    }
+
+    /// A follower that has not fetched from this leader would skip the handover, and lead without its records. That is
+    /// so for a moment after a partition is created or its leader is elected.
+    private func awaitFirstFetches(until deadline: Instant, then action: @escaping () -> Void) {
+        guard loop.phase == .serving, loop.now < deadline,
+            loop.image.partitions.contains(where: awaitsFirstFetch)
+        else { return action() }
+        loop.after(ms: Self.checkMs) { [self] in awaitFirstFetches(until: deadline, then: action) }
+    }
+
+    private func awaitsFirstFetch(_ key: TopicIDPartition, _ state: PartitionState) -> Bool {
+        guard state.leader == loop.nodeID, state.isr.count > 1 else { return false }
+        guard let partition = loop.schedule.partition(key) else { return true }
+        return !TopicName.isInternal(partition.id.topic) && partition.awaitsFirstFetch(in: state.leaderEpoch)
+    }
+
+    private func report(to controller: ControllerClient, waitMs: Int64) {
+        let own: BrokerID = loop.nodeID
+        // A follower and the target of a move report too, or they could be elected while they exit.
         guard loop.phase == .serving,
-            loop.image.partitions.contains(where: { $1.isr.count > 1 && $1.isr.contains(own) })
+            loop.image.partitions.contains(where: {
+                $1.isr.count > 1 && $1.isr.contains(own) || $1.adding.contains(own)
+            })
         else { return awaitHandovers() }
         controller.submitWithRetry(
             .startBrokerShutdown(own, epoch: loop.brokerEpoch), completion: awaitHandovers)

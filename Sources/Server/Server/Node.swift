@@ -229,7 +229,7 @@ package final class Node: Sendable {
     private func handOver(graceMs: Int64) {
         reactor.post(.control(StopNotice(controllerWaitMs: graceMs)))
         // Only a control loop that hangs misses this.
-        let deadline: Instant = SystemClock.instant().adding(milliseconds: graceMs + 1000)
+        let deadline: Instant = SystemClock.instant().adding(milliseconds: QuorumShared.firstFetchWaitMs + graceMs + 1000)
         Self.wait(until: deadline) { broker.quorum.hasSuccessors }
         guard broker.quorum.hasSuccessors else { return }
         Self.wait(until: deadline.adding(milliseconds: QuorumShared.handoverMaxMs)) { broker.quorum.hasHandedOver }

@@ -128,6 +128,16 @@ struct ReplicaStateTests {
         #expect(replica.truncations == 1)
     }
 
+    @Test mutating func `a new leader epoch during a shutdown takes no writes`() {
+        elect(1)
+        _ = replica.prepareShutdown(running: [2])
+        assigned.isr = [1]
+        elect(1)
+        #expect(replica.writeError(id) != nil)
+        #expect(report(9).proposal == nil, "it lacks a record that may have been acknowledged")
+        #expect(report(10).proposal != nil)
+    }
+
     @Test mutating func `refusing an earlier proposal does not release a joining follower`() throws {
         assigned.isr = [1]
         elect(1)
