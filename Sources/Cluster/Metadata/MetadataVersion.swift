@@ -48,8 +48,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case packedTails = 21
     /// The enrolled nodes and join tokens of a cluster that `cluster init` has created.
     case enrolledNodes = 22
+    /// Values that nobody chose are not stored, and follow the cluster.
+    case safeDefaults = 23
 
-    package static let latest: MetadataVersion = .enrolledNodes
+    package static let latest: MetadataVersion = .safeDefaults
     package static let feature: String = "metadata.version"
 
     /// A reset of the bucket records a `Reupload` for each replicated partition.

@@ -71,7 +71,7 @@ import Vocabulary
         let second = try launch(settings[1])
         for node in [first, second] { #expect(try node.waitUntilReady()) }
         try awaitReadiness(of: first, containing: "HTTP/1.1 200 ")
-        #expect(try get(first, "/metrics").contains("\ncluster_metadata_version 22\n"))
+        #expect(try get(first, "/metrics").contains("\ncluster_metadata_version 23\n"))
 
         let now = SystemClock.instant()
         let stalled = ReadinessReport(
