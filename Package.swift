@@ -114,7 +114,7 @@ let modules: [Module] = [
     Module("Broker/ProduceFetch", uses: "BrokerCore BrokerRuntime Client CommitLog Configuration Coordinators CoreProperties HashTreeCollections Journal Messages Metadata Partitions Ports Records RemoteLog RemoteReads Replication Requests Vocabulary Wire"),
     Module("Broker/Replicas", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Controller CoreProperties HashTreeCollections Journal Metadata Partitions Ports Records Vocabulary"),
     Module("Broker/Replication", uses: "BrokerRuntime Client CommitLog Configuration CoreProperties HashTreeCollections Journal Messages Metadata Partitions Ports Records Requests Vocabulary Wire"),
-    Module("Broker/Requests", uses: "Authentication BrokerRuntime Client Configuration Cryptography HashTreeCollections Messages Metadata Partitions Ports Vocabulary Wire"),
+    Module("Broker/Requests", uses: "Authentication BrokerRuntime Client Configuration CoreProperties Cryptography HashTreeCollections Messages Metadata Partitions Ports Vocabulary Wire"),
 
     Module("Features/Balancing/BalancePlanner", uses: "Metadata Vocabulary"),
     Module("Features/Balancing/Balancing", optimize: .size, uses: "BalancePlanner Configuration CoreProperties HashTreeCollections Messages Metadata Vocabulary"),

@@ -91,14 +91,15 @@ final class CreateTopicsHandler: APIHandler {
                 return result
             }
             (result.numPartitions, result.replicationFactor) = (topic.partitionCount, topic.replicationFactor)
-            var overrides: [String: String] = [:]
+            var overrides = TreeDictionary<String, String>()
             for (name, value) in InternalTopic(named: topic.name)?.pinnedConfigs ?? [] {
                 overrides[name] = value
             }
             // The controller may have applied the default for tiering.
             for (name, value) in loop.image.config(.topic(topic.name)) { overrides[name] = value }
             for config in asked[topic.name.exact]?.configs ?? [] { overrides[config.name] = config.value }
-            result.configs = configs(overrides)
+            result.configs = configs(
+                overrides, inSyncMin: loop.image.defaultInSyncMin(replicas: Int(topic.replicationFactor)))
             return result
         }
         return response

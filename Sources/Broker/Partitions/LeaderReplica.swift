@@ -405,7 +405,7 @@ package struct LeaderReplica: Sendable {
     package var inSyncCount: Int { 1 + followers.count { $0.standing == .inSync } }
 
     /// The smallest ISR that can commit records, given the topic's `min.insync.replicas`.
-    package func requiredInSync(_ configured: Int) -> Int { min(configured, min(count, inSyncLimit)) }
+    package func requiredInSync(_ configured: Int) -> Int { Redundancy.requiredInSync(configured, of: min(count, inSyncLimit)) }
 
     /// It should be in sync, and the controller has not agreed yet: it is to be asked again.
     package func isJoining(_ id: BrokerID) -> Bool { followers.contains { $0.id == id && joins($0) } }

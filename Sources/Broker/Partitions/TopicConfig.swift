@@ -8,6 +8,7 @@ package struct TopicConfig: Sendable, Equatable {
     package var produce: ProduceRules
     /// acks=all waits for page caches only (`write.caching`).
     package var writeCaching: Bool
+    /// As `Redundancy.requiredInSync` takes it.
     package var minInSyncReplicas: Int
     package var throttledLeaders = ThrottledReplicas.none
     package var throttledFollowers = ThrottledReplicas.none

@@ -35,6 +35,9 @@ package struct BrokerLifecycle {
                     StartError("Broker \(loop.nodeID) advertises no listener. Check advertised.listeners.")))
         }
         var random = SeededGenerator(seed: seed)
+        let inSyncMin: Int? = config.properties[TopicProperties.minInSyncReplicas.name].map {
+            Int(TopicProperties.minInSyncReplicas.value(from: $0))
+        }
         let registration = NewBroker(
             id: loop.nodeID, clusterID: loop.broker.clusterID, incarnation: UUID128(using: &random),
             endpoints: config.endpoints.map {
@@ -49,7 +52,7 @@ package struct BrokerLifecycle {
                 + [
                     FeatureRange.staticWriteCaching(
                         config.effective(in: ClusterImage())[TopicProperties.writeCaching])
-                ],
+                ] + (inSyncMin.map { [FeatureRange.staticInSyncMin($0)] } ?? []),
             startsFenced: !config.quorum.isAlone,
             stoppedCleanly: opened.allSatisfy(\.wasClean))
         loop.post(.quorum(QuorumRequest.join(registration)))

@@ -1,4 +1,5 @@
 import Configuration
+import CoreProperties
 package import HashTreeCollections
 package import Metadata
 
@@ -10,33 +11,34 @@ package struct TopicConfigAnswers<Answer> {
     private let common: [ResolvedConfig]
     private let unlisted: [ResolvedConfig]
     private let plain: [Answer]
+    private let inSyncMinIndex: Int?
     private let answer: (ResolvedConfig) -> Answer
 
     package init(_ configs: EffectiveConfigs, _ answer: @escaping (ResolvedConfig) -> Answer) {
         common = configs.topic("")  // No topic has this name, and so none has values under it.
         unlisted = configs.catalogues.topic.unlistedNames.map { configs.topic("", $0) }
         plain = common.map(answer)
+        inSyncMinIndex = common.firstIndex { $0.name == TopicProperties.minInSyncReplicas.name }
         self.answer = answer
     }
 
     /// All configurations of a topic with these values of its own, by name.
-    package func callAsFunction(_ own: TreeDictionary<String, String>) -> [Answer] {
-        own.isEmpty ? plain : overridden { own[$0] }
-    }
-
-    package func callAsFunction(_ own: [String: String]) -> [Answer] {
-        own.isEmpty ? plain : overridden { own[$0] }
-    }
-
-    private func overridden(by own: (String) -> String?) -> [Answer] {
+    /// - Parameter inSyncMin: what an unset `min.insync.replicas` means for its replicas.
+    package func callAsFunction(_ own: TreeDictionary<String, String>, inSyncMin: Int) -> [Answer] {
         var answers = plain
+        if let index = inSyncMinIndex, case let config = common[index].withDefault(String(inSyncMin)),
+            config.value != common[index].value
+        {
+            answers[index] = answer(config)
+        }
+        if own.isEmpty { return answers }
         for (index, config) in common.enumerated() {
-            if let value = own(config.name) {
+            if let value = own[config.name] {
                 answers[index] = answer(config.overridden(by: value, from: .topic))
             }
         }
         for config in unlisted {
-            if let value = own(config.name) { answers.append(answer(config.overridden(by: value, from: .topic))) }
+            if let value = own[config.name] { answers.append(answer(config.overridden(by: value, from: .topic))) }
         }
         return answers
     }

@@ -13,7 +13,13 @@ struct BalancerController {
     func decide(_ command: BalancerCommand) throws(MetadataError) -> [MetadataRecord] {
         try image.require(.balancing)
         switch command {
-        case .submit(let intent): return [try submit(intent)]
+        case .submit(let intent):
+            var draft = Draft(image)
+            draft.add(try submit(intent))
+            if case .replicationFactor(let name, _) = intent.task, let id = image.topicIDs[name] {
+                draft.stopGrowing(id)
+            }
+            return draft.records
         case .cancel(let task):
             return state[task]?.isRunning == true
                 ? [state.record { $0.intents.removeAll { $0.task == task } }] : []
@@ -109,11 +115,7 @@ struct BalancerController {
         guard let topic = image.topicIDs[name.topic] else { return }
         var next = current
         next.move(to: target) { image.brokers[$0]?.defaultDirectory ?? ReplicaDirectory.unassigned }
-        // The replica count caps min.insync.replicas. Without the old cap, writes would fail until the copy is done,
-        // as they do during a manual reassignment, here and in Kafka.
-        if !current.isMoving, current.replicas.count < rules[topic].inSyncMin {
-            next.inSyncLimit = current.inSyncLimit ?? Int32(current.replicas.count)
-        }
+        next.keepRequiredInSync(of: current, rules[topic])
         let key = TopicIDPartition(topic: topic, partition: name.partition)
         controller.settle(key, current, to: next, rules[topic], in: &draft)
     }

@@ -161,7 +161,7 @@ extension Controller {
             let isSlow = !full.contains(place(id)) && slowDirectories.contains(place(id))
             guard let next = rest.first(where: { topicRules.isWell($0, place($0)) && !(isSlow && slowDirectories.contains(place($0))) })
             else { continue }
-            if full.contains(place(id)), rest.count >= min(topicRules.inSyncMin, state.replicas.count) {
+            if full.contains(place(id)), rest.count >= state.requiredInSync(topicRules.inSyncMin) {
                 settle(key, state, isr: rest, topicRules, in: &draft)
             } else if state.leader == id, let change = PartitionChange(from: state, to: state.led(by: next)) {
                 draft.add(.partitionChanged(key, change))

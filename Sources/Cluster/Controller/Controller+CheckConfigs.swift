@@ -77,9 +77,8 @@ extension Controller {
         if resource != .brokerDefault {
             throw MetadataError(.invalidConfig, "Broker-level \(name) cannot be altered while ELR is enabled.")
         }
-        if values[name] == nil {
-            throw MetadataError(.invalidConfig, "Cluster-level \(name) cannot be removed while ELR is enabled.")
-        }
+        // Below this level each node would fall back on its own file.
+        if values[name] == nil { try image.require(.safeDefaults) }
     }
 
     @_optimize(none)

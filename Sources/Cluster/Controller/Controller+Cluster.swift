@@ -1,5 +1,3 @@
-import Configuration
-import CoreProperties
 import HashTreeCollections
 import Metadata
 import Vocabulary
@@ -16,11 +14,7 @@ extension Controller {
         if clusterID.isEmpty { throw MetadataError(.invalidRequest, "The cluster ID must not be empty.") }
         let gated = FeatureRange.gated.map(\.name)
         let levels = features.filter { !gated.contains($0.name) }.sorted { $0.name < $1.name }.flatMap { records(setting: $0.name, to: $0.level) }
-        // Of all brokers from now on, whatever their configuration files say: see `checkInSyncMin`.
-        let inSyncMin = MetadataRecord.configSet(
-            .brokerDefault, name: "min.insync.replicas", value: String(configs[TopicProperties.minInSyncReplicas]))
-        return MetadataDecision(
-            records: [.clusterFormatted(clusterID: clusterID)] + levels + [inSyncMin], reply: .done)
+        return MetadataDecision(records: [.clusterFormatted(clusterID: clusterID)] + levels, reply: .done)
     }
 
     /// A block of ids of its own, so that a broker can hand them out without asking (KIP-730).

@@ -51,6 +51,17 @@ extension Controller {
         }
     }
 
+    /// A registration brings its file's `min.insync.replicas`, which may change the value in force.
+    func followingStaticInSyncMin(_ decision: MetadataDecision) -> MetadataDecision {
+        var registered = image
+        for record in decision.records where record.changesRegistration { registered.apply(record) }
+        guard registered.staticInSyncMin != image.staticInSyncMin else { return decision }
+        var draft = Draft(image)
+        for record in decision.records { draft.add(record) }
+        settlePartitions(onlyTopic: nil, in: &draft)
+        return MetadataDecision(records: draft.records, reply: decision.reply, isAtomic: false)
+    }
+
     /// Its replicas have changed.
     func settle(
         _ key: TopicIDPartition, _ old: PartitionState, to state: PartitionState, _ rules: ElectionRules, in draft: inout Draft

@@ -41,6 +41,9 @@ extension Controller {
                     "The replication factor is changed from \(current) to \(target.count)")
             }
             next.move(to: target) { draft.image.brokers[$0]?.defaultDirectory ?? ReplicaDirectory.unassigned }
+            // A minimum that somebody chose applies at once, as in Kafka.
+            if rules[topic].inSyncMin == Redundancy.unsetInSyncMin { next.keepRequiredInSync(of: state, rules[topic]) }
+            if target.count != current, let goal = image.replicaTargets[topic], target.count < goal { draft.stopGrowing(topic) }
         } else {
             guard state.isMoving else { throw MetadataError(.noReassignmentInProgress, "No partition reassignment is in progress.") }
             next.moveBack()
@@ -146,6 +149,12 @@ extension PartitionState {
         // It may be moving already: what came for an earlier target is still new, and who was to go may be wanted again.
         removing = leaving
         adding = Set(adding + coming).sorted()
+    }
+
+    /// More replicas can raise the minimum ISR. This keeps the old one, or writes would fail until the copy is done.
+    mutating func keepRequiredInSync(of old: PartitionState, _ rules: ElectionRules) {
+        guard requiredInSync(rules.inSyncMin) > old.requiredInSync(rules.inSyncMin) else { return }
+        inSyncLimit = Int32(old.replicas.count - old.adding.count)
     }
 
     /// As it was before.

@@ -102,7 +102,7 @@ extension Controller {
             values += rules.pinnedConfigs.filter { pinned in !topic.configs.contains { $0.name == pinned.name } }
         }
         var own = SeededGenerator(seed: chance.next())
-        let placed = try place(topic, chance: own.split())
+        let (placed, wanted) = try place(topic, chance: own.split())
         var id = TopicID(using: &own)
         while draft.image.topics[id] != nil { id = TopicID(using: &own) }
 
@@ -110,6 +110,7 @@ extension Controller {
             draft.add(jump)
         }
         draft.add(.topicCreated(id, name: topic.name, at: now))
+        if placed[0].count < wanted { draft.grow(id, to: wanted) }
         for (name, value) in values { draft.add(.configSet(.topic(topic.name), name: name, value: value)) }
         for (index, replicas) in placed.enumerated() {
             let key = TopicIDPartition(topic: id, partition: Int32(index))
@@ -143,8 +144,9 @@ extension Controller {
     }
 
     /// The replicas of each partition, as asked or as the cluster's defaults say.
-    private func place(_ topic: NewTopic, chance: SeededGenerator) throws(MetadataError) -> [[BrokerID]] {
-        if !topic.assignments.isEmpty { return try placeByHand(topic) }
+    /// - Returns: also how many there should be, which is more if brokers are still missing.
+    private func place(_ topic: NewTopic, chance: SeededGenerator) throws(MetadataError) -> ([[BrokerID]], wanted: Int) {
+        if !topic.assignments.isEmpty { return (try placeByHand(topic), 0) }
         if topic.partitionCount == 0 || topic.partitionCount < -1 {
             throw MetadataError(
                 .invalidPartitions, "Number of partitions was set to an invalid non-positive value.")
@@ -154,17 +156,18 @@ extension Controller {
                 .invalidReplicationFactor, "Replication factor was set to an invalid non-positive value.")
         }
         let count = topic.partitionCount == -1 ? configs[NodeProperties.numPartitions] : Int(topic.partitionCount)
-        var factor = Int(topic.replicationFactor)
-        if factor == -1 {
-            factor = configs[NodeProperties.defaultReplicationFactor]
-            // A new cluster is usable while it waits for its second and third nodes.
-            if image.nodes.enrollment.isActive, image.brokers.count < Enrollment.protectedSize {
-                factor = min(factor, max(1, image.brokers.count))
-            }
-        }
         try limitPartitions(count)
-        var placement = ReplicaPlacement(brokers: placeableBrokers, demoted: avoidedBrokers, chance: chance)
-        return try placement.place(partitions: count, replicas: factor)
+        let brokers = placeableBrokers
+        var (factor, wanted) = (Int(topic.replicationFactor), Int(topic.replicationFactor))
+        if factor == -1 {
+            let isSet = configs.broker(NodeProperties.defaultReplicationFactor.name).source != .default
+            wanted = isSet ? configs[NodeProperties.defaultReplicationFactor] : Redundancy.replicas
+            // A cluster from `cluster init` is usable while it waits for its second and third nodes.
+            let isForming = image.nodes.enrollment.isActive && image.brokers.count < Enrollment.protectedSize
+            factor = isSet && !isForming ? wanted : min(wanted, max(1, brokers.count))
+        }
+        var placement = ReplicaPlacement(brokers: brokers, demoted: avoidedBrokers, chance: chance)
+        return (try placement.place(partitions: count, replicas: factor), wanted)
     }
 
     private func placeByHand(_ topic: NewTopic) throws(MetadataError) -> [[BrokerID]] {

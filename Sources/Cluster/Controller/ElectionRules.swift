@@ -9,7 +9,7 @@ struct ElectionRules {
     var isWell: (BrokerID, UUID128) -> Bool
     /// Whether a leader there can continue. One in controlled shutdown can, until another takes over.
     var canStay: (BrokerID, UUID128) -> Bool
-    /// `min.insync.replicas`.
+    /// `min.insync.replicas`, as `Redundancy.requiredInSync` takes it.
     var inSyncMin: Int
     /// `unclean.leader.election.enable`.
     var allowsUnclean: Bool

@@ -42,11 +42,14 @@ struct RestoreController {
         case .partitionCreated(let key, let old):
             guard image.partitions[key] == nil else { return }
             guard image.topics[key.topic]?.partitionCount == key.partition else { throw interrupted }
-            let factor = max(1, min(old.replicas.count, controller.placeableBrokers.count))
+            let wanted: Int = max(old.replicas.count, Int(image.replicaTargets[key.topic] ?? 0))
+            let factor = max(1, min(wanted, controller.placeableBrokers.count))
+            if factor < wanted, image.replicaTargets[key.topic] == nil { draft.grow(key.topic, to: wanted) }
             var state = controller.newPartition(try placement.place(partitions: 1, replicas: factor)[0])
             state.leaderEpoch = LeaderEpoch(
                 Int32(clamping: Int64(old.leaderEpoch.value) + Self.leaderEpochMargin))
             return draft.add(.partitionCreated(key, state))
+        case .replicaTargetSet(let id, _): guard image.topics[id] != nil else { throw interrupted }
         case .remote(.log(let key, _)):
             guard image.partitions[key] == nil else { return }
             guard image.topics[key.topic] != nil else { throw interrupted }

@@ -19,8 +19,9 @@ package enum NodeProperties {
     package static let numPartitions: Setting<Int> = .init(
         "num.partitions", 1, in: .atLeast(1), "Partition count of a new topic when the request gives none.")
     package static let defaultReplicationFactor: Setting<Int> = .init(
-        "default.replication.factor", 1, in: .atLeast(1),
-        "Replication factor of a new topic when the request gives none.")
+        "default.replication.factor", 3, in: .atLeast(1),
+        "Replication factor of a new topic when the request gives none. If unset, a topic gets one replica per broker while there are fewer than 3, and gains the others as brokers join."
+    )
     package static let autoCreateTopicsEnable: Setting<Bool> = .init(
         "auto.create.topics.enable", true,
         "Create a missing topic when a client requests its metadata and allows creation.")

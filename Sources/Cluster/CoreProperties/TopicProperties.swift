@@ -101,8 +101,8 @@ package enum TopicProperties {
         "Records older than this are compacted whatever the dirty ratio. The active segment is rolled for that."
     )
     package static let minInSyncReplicas: Setting<Int64> = .init(
-        "min.insync.replicas", 1, in: .atLeast(1), as: .int, of: .topic, from: ["min.insync.replicas"],
-        "Smallest ISR that accepts acks=all writes and advances the high watermark. Capped at the replication factor."
+        "min.insync.replicas", 2, in: .atLeast(1), as: .int, of: .topic, from: ["min.insync.replicas"],
+        "Smallest ISR that accepts acks=all writes and advances the high watermark. Capped at the replication factor. If unset, it is 1 with fewer than 3 replicas."
     )
     package static let uncleanLeaderElectionEnable: Setting<Bool> = .init(
         "unclean.leader.election.enable", false, of: .topic, from: ["unclean.leader.election.enable"],
@@ -192,7 +192,7 @@ package enum TopicProperties {
         writeCaching.brokerDefault(doc: "Default for a topic's write.caching. Needletail only."),
         minInSyncReplicas.brokerDefault(
             doc:
-                "Default for a topic's min.insync.replicas. The file's value only initializes a new cluster; after that, change the dynamic cluster default."
+                "Default for a topic's min.insync.replicas. If the nodes' files differ, the highest value applies on all."
         ),
         mirrorDemotion, mirrorEndOffsets, mirrorPromoted, mirrorSource, shareRetentionMaxMs,
         internalSegmentBytes, remoteStorageDownload, schemaRegistryManaged, deletionProtection,

@@ -22,6 +22,7 @@ extension ClusterImage {
         records.append(.brokerEpochsIssued(next: nextBrokerEpoch))
         for topic in topicsByName {
             records.append(.topicCreated(topic.id, name: topic.name, at: topic.created))
+            if let target = replicaTargets[topic.id] { records.append(.replicaTargetSet(topic.id, target)) }
             for (index, state) in partitions(of: topic).enumerated() {
                 records.append(
                     .partitionCreated(TopicIDPartition(topic: topic.id, partition: Int32(index)), state))

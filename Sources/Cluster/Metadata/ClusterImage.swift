@@ -1,4 +1,5 @@
 package import HashTreeCollections
+import TreeUpdates
 package import Vocabulary
 
 /// A topic; its partitions are 0 ..< `partitionCount`.
@@ -55,6 +56,11 @@ package struct ClusterImage: Sendable, Equatable {
     package private(set) var balancer: BalancerState = BalancerState()
     /// Empty below `MetadataVersion.nodeStates`.
     package private(set) var nodes: NodeTable = NodeTable()
+    /// The topics that got fewer replicas than they should have, for lack of brokers, and how many that is. A topic
+    /// leaves when it has them, or when somebody chooses its number. Empty below `MetadataVersion.safeDefaults`.
+    package private(set) var replicaTargets = TreeDictionary<TopicID, Int16>()
+    /// The highest `min.insync.replicas` in the files of the registered nodes.
+    package private(set) var staticInSyncMin: Int?
     /// Of the last transaction applied; -1 before any.
     package private(set) var lastOffset: Offset = -1
 
@@ -69,7 +75,8 @@ package struct ClusterImage: Sendable, Equatable {
             a.nextProducerID == b.nextProducerID, a.nextBrokerEpoch == b.nextBrokerEpoch, a.history == b.history,
             a.storageEpochs == b.storageEpochs, a.acls == b.acls, a.clientQuotas == b.clientQuotas,
             a.credentials == b.credentials, a.controllers == b.controllers, a.demotions == b.demotions,
-            a.remote == b.remote, a.balancer == b.balancer, a.nodes == b.nodes, a.telemetrySubscriptions == b.telemetrySubscriptions, a.lastOffset == b.lastOffset
+            a.remote == b.remote, a.balancer == b.balancer, a.nodes == b.nodes, a.telemetrySubscriptions == b.telemetrySubscriptions, a.lastOffset == b.lastOffset,
+            a.replicaTargets == b.replicaTargets, a.staticInSyncMin == b.staticInSyncMin
         else { return false }
         return true
     }
@@ -162,6 +169,9 @@ package struct ClusterImage: Sendable, Equatable {
         case .brokerEpochsIssued(let next): nextBrokerEpoch = max(nextBrokerEpoch, next)
         case .topicCreated(let id, let name, let created): addTopic(id, name, created)
         case .topicDeleted(let id): removeTopic(id)
+        case .replicaTargetSet(let id, let target):
+            invariant(topics[id] != nil, "topic id \(id) does not exist")
+            replicaTargets.store(target == 0 ? nil : target, for: id)
         case .historyStarted(let started): history = started
         case .storageEpochSet(let directory, let epoch): storageEpochs[directory] = epoch
         case .storageEpochRemoved(let directory): storageEpochs[directory] = nil
@@ -196,6 +206,9 @@ package struct ClusterImage: Sendable, Equatable {
         case .delegationTokenSet(let token): credentials.setToken(id: token.id, to: token)
         case .delegationTokenDeleted(let id): credentials.setToken(id: id, to: nil)
         }
+        if record.changesRegistration {
+            staticInSyncMin = (brokers.values.compactMap(\.staticInSyncMin) + controllers.values.compactMap(\.staticInSyncMin)).max()
+        }
     }
 
     private mutating func forgetProcess(ifReplacedBy new: BrokerRegistration) {
@@ -225,6 +238,7 @@ package struct ClusterImage: Sendable, Equatable {
         remote = remote.removing(topic)
         topics[id] = nil
         topicIDs[topic.name] = nil
+        replicaTargets.store(nil, for: id)
         configs[.topic(topic.name)] = nil
         if let key = TopicName.collisionKey(topic.name), collidingNames[key] == id {
             collidingNames[key] = nil

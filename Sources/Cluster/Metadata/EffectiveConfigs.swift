@@ -1,4 +1,5 @@
 package import Configuration
+import CoreProperties
 import HashTreeCollections
 package import Vocabulary
 
@@ -28,6 +29,14 @@ package struct ResolvedConfig: Sendable, Equatable {
             self.value = value
             self.source = source
         }
+    }
+
+    /// The same with another built-in value, if no place gives one.
+    package func withDefault(_ value: String) -> ResolvedConfig {
+        guard source == .default else { return self }
+        return ResolvedConfig(
+            name: name, type: type, value: value, synonyms: [Candidate(name: name, value: value, source: .default)],
+            isReadOnly: isReadOnly, isSensitive: isSensitive, documentation: documentation)
     }
 
     /// The same with a resource's own value on top.
@@ -69,7 +78,7 @@ package struct EffectiveConfigs: Sendable, SettingSource {
 
     package func topic(_ topic: String, _ name: String) -> ResolvedConfig {
         guard let definition = catalogues.topic[name] else { invariantFailed("no topic config \(name)") }
-        let common = resolve(name, definition, from: definition.synonyms)
+        let common = resolve(name, definition, from: definition.synonyms, topic: topic)
         return image.configs[.topic(topic)]?[name].map { common.overridden(by: $0, from: .topic) } ?? common
     }
 
@@ -149,7 +158,7 @@ package struct EffectiveConfigs: Sendable, SettingSource {
 
     /// - Parameter names: the broker configurations that may give the value, the strongest first.
     private func resolve(
-        _ name: String, _ definition: ConfigDefinition, from names: [ConfigSynonym]
+        _ name: String, _ definition: ConfigDefinition, from names: [ConfigSynonym], topic: String = ""
     ) -> ResolvedConfig {
         var found: [ResolvedConfig.Candidate] = []
         var inForce: String?
@@ -163,12 +172,26 @@ package struct EffectiveConfigs: Sendable, SettingSource {
         for layer in dynamic {
             for name in names { offer(name, layer.values[name.name], layer.source) }
         }
-        for name in names { offer(name, staticProperties[name.name], .staticBroker) }
-        for name in names {
-            offer(name, catalogues.broker.definitions[name.name]?.defaultValue, .default)
-        }
+        for name in names { offer(name, staticValue(of: name.name), .staticBroker) }
+        for name in names { offer(name, builtInValue(of: name.name, topic: topic), .default) }
         let told = found.drop { $0.name != names.first?.name }
         return Self.described(name, definition, Array(told), inForce ?? definition.defaultValue)
+    }
+
+    /// Which replicas may lead rests on `min.insync.replicas`, so all nodes must apply the same (KIP-966).
+    private func staticValue(of name: String) -> String? {
+        guard name == TopicProperties.minInSyncReplicas.name, image.metadataVersion >= .safeDefaults else {
+            return staticProperties[name]
+        }
+        return image.staticInSyncMin.map(String.init)
+    }
+
+    private func builtInValue(of name: String, topic: String) -> String? {
+        switch name {
+        case TopicProperties.minInSyncReplicas.name: String(image.defaultInSyncMin(ofTopic: topic))
+        case NodeProperties.defaultReplicationFactor.name: String(image.defaultReplicaCount)
+        default: catalogues.broker.definitions[name]?.defaultValue
+        }
     }
 
     private static func described(

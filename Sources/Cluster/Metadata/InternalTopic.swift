@@ -111,3 +111,14 @@ extension ClusterImage {
         config(.topic(TopicName.schemas))[TopicProperties.schemaRegistryManaged.name] != nil
     }
 }
+
+extension EffectiveConfigs {
+    /// The number of replicas up to which the topic grows as brokers join. Nil if it keeps the number that it has.
+    package func replicaTarget(of topic: TopicState) -> Int? {
+        let isSchemas: Bool = topic.name == TopicName.schemas && image.managesSchemas
+        guard let internalTopic = isSchemas ? .schemas : InternalTopic(named: topic.name) else {
+            return image.replicaTargets[topic.id].map(Int.init)
+        }
+        return self[internalTopic.properties.replicas]
+    }
+}

@@ -78,6 +78,9 @@ extension MetadataRecord {
         case .balancerSet(let state): state.encode(to: &out)
         case .nodes(let record): record.encode(to: &out)
         case .storageEpochRemoved(let directory): out.put(directory)
+        case .replicaTargetSet(let id, let target):
+            out.put(id)
+            out.put(target)
         }
         return out.bytes
     }
@@ -126,6 +129,7 @@ extension MetadataRecord {
         case balancerSet = 32
         case storageEpochRemoved = 33
         case nodes = 34
+        case replicaTargetSet = 35
     }
 
     private var type: RecordType {
@@ -163,6 +167,7 @@ extension MetadataRecord {
         case .remote: .remote
         case .balancerSet: .balancerSet
         case .nodes: .nodes
+        case .replicaTargetSet: .replicaTargetSet
         case .storageEpochRemoved: .storageEpochRemoved
         }
     }
@@ -222,6 +227,7 @@ extension MetadataRecord {
         case .balancerSet: .balancerSet(try BalancerState(from: &input))
         case .nodes: .nodes(try NodeRecord(from: &input))
         case .storageEpochRemoved: .storageEpochRemoved(directory: try input.uuid())
+        case .replicaTargetSet: .replicaTargetSet(try input.uuid(), try input.integer(Int16.self))
         }
     }
 }

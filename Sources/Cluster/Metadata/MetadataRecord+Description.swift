@@ -23,7 +23,8 @@ extension MetadataRecord {
             .brokerEpochsIssued, .topicCreated, .topicDeleted, .partitionCreated, .partitionChanged,
             .configRemoved, .producerIDsAllocated, .historyStarted, .storageEpochSet, .scramCredentialDeleted,
             .scramBootstrapEnded, .delegationTokenSet, .delegationTokenDeleted, .controllerRegistered,
-            .controllerUnregistered, .demotionSet, .remote, .balancerSet, .storageEpochRemoved, .nodes:
+            .controllerUnregistered, .demotionSet, .remote, .balancerSet, .storageEpochRemoved, .nodes,
+            .replicaTargetSet:
             return "\(self)".replacing("NeedletailMetadata.", with: "Metadata.")
         }
     }

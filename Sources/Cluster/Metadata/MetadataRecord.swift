@@ -68,4 +68,17 @@ package enum MetadataRecord: Hashable, Sendable {
 
     // From `MetadataVersion.nodeStates` on.
     indirect case nodes(NodeRecord)
+
+    // From `MetadataVersion.safeDefaults` on.
+    /// The topic is to gain replicas as brokers join, up to this number. 0 ends that.
+    case replicaTargetSet(TopicID, Int16)
+}
+
+extension MetadataRecord {
+    package var changesRegistration: Bool {
+        switch self {
+        case .brokerRegistered, .brokerUnregistered, .controllerRegistered, .controllerUnregistered: true
+        default: false
+        }
+    }
 }

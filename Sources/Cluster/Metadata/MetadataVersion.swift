@@ -48,7 +48,7 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case packedTails = 21
     /// The enrolled nodes and join tokens of a cluster that `cluster init` has created.
     case enrolledNodes = 22
-    /// Values that nobody chose are not stored, and follow the cluster.
+    /// Topics grow with the cluster, and an unset `min.insync.replicas` follows their replicas.
     case safeDefaults = 23
 
     package static let latest: MetadataVersion = .safeDefaults

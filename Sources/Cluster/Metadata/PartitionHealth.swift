@@ -9,12 +9,14 @@ package struct PartitionHealth: Sendable {
         fileprivate let isUnderReplicated: Bool
         /// Nil if no `min.insync.replicas` could stop the partition.
         fileprivate let shortISRSize: Int?
+        fileprivate let isBelowUnsetMinimum: Bool
 
         init(_ state: borrowing PartitionState) {
             let size = state.isr.count
             (isLeaderless, isMoving) = (state.leader == .none, state.isMoving)
             isUnderReplicated = size < state.replicas.count
             shortISRSize = size < state.requiredInSync(.max) ? size : nil
+            isBelowUnsetMinimum = size < state.requiredInSync(Redundancy.unsetInSyncMin)
         }
     }
 
@@ -23,6 +25,7 @@ package struct PartitionHealth: Sendable {
     package private(set) var moving: Int = 0
     /// The partitions that a high `min.insync.replicas` would stop, by the size of their ISR.
     private var byISRSize: [Int] = []
+    private var belowUnsetMinimum: Int = 0
 
     package init() {}
 
@@ -34,12 +37,15 @@ package struct PartitionHealth: Sendable {
         count(new, by: 1)
     }
 
-    func countUnderMinISR(_ minimum: Int) -> Int { byISRSize.prefix(max(0, minimum)).reduce(0, +) }
+    func countUnderMinISR(_ minimum: Int) -> Int {
+        minimum == Redundancy.unsetInSyncMin ? belowUnsetMinimum : byISRSize.prefix(minimum).reduce(0, +)
+    }
 
     private mutating func count(_ condition: Condition, by step: Int) {
         if condition.isLeaderless { leaderless += step }
         if condition.isMoving { moving += step }
         if condition.isUnderReplicated { underReplicated += step }
+        if condition.isBelowUnsetMinimum { belowUnsetMinimum += step }
         guard let size = condition.shortISRSize else { return }
         while byISRSize.count <= size { byISRSize.append(0) }
         byISRSize[size] += step

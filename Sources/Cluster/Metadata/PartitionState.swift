@@ -51,7 +51,7 @@ package struct PartitionState: Hashable, Sendable {
     /// The leader epoch of the last election that relied on one restarted replica while another was absent. If the
     /// winner's disk had been rolled back, what the absent replica truncates may have been acknowledged.
     package var unverifiedEpoch: LeaderEpoch?
-    /// Caps `min.insync.replicas` while replicas are first filled, after a recovery or when an internal topic grows.
+    /// Caps `min.insync.replicas` while replicas are first filled, after a recovery or when a topic grows.
     /// It rises with the ISR and never falls. During a reassignment it may be `.max`, for `hasFilledCopy`.
     package var inSyncLimit: Int32?
 
@@ -88,7 +88,7 @@ package struct PartitionState: Hashable, Sendable {
 
     /// How many in-sync replicas a commit needs, given `min.insync.replicas`.
     package func requiredInSync(_ configured: Int) -> Int {
-        min(configured, replicas.count, inSyncLimit.map(Int.init) ?? .max)
+        Redundancy.requiredInSync(configured, of: min(replicas.count, inSyncLimit.map(Int.init) ?? .max))
     }
 
     package mutating func apply(_ change: PartitionChange) {

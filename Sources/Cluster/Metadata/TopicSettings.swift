@@ -39,7 +39,8 @@ package struct TopicSettings: Sendable, Equatable {
     package var minCleanableDirtyRatio = TopicProperties.minCleanableDirtyRatio.defaultValue
     package var minCompactionLagMs: Int64 = TopicProperties.minCompactionLagMs.defaultValue
     package var maxCompactionLagMs: Int64 = TopicProperties.maxCompactionLagMs.defaultValue
-    package var minInSyncReplicas: Int64 = TopicProperties.minInSyncReplicas.defaultValue
+    /// As `Redundancy.requiredInSync` takes it.
+    package var minInSyncReplicas: Int64 = 1
     package var allowsUncleanElection = TopicProperties.uncleanLeaderElectionEnable.defaultValue
     package var isMirror = false
     package var throttledLeaders = ThrottledReplicas.none
@@ -110,6 +111,9 @@ extension EffectiveConfigs {
         for name in catalogues.topic.names {
             let resolved = topic("", name)
             if let value = resolved.value { settings.set(name, value) }
+            if name == TopicProperties.minInSyncReplicas.name, resolved.source == .default {
+                settings.minInSyncReplicas = Int64(image.unsetInSyncMin)
+            }
         }
         return settings
     }

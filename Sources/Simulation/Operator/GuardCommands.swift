@@ -53,7 +53,7 @@ final class GuardCommands {
         {
             guard let minimum = before.topic(id: key.topic)?.config.minInSyncReplicas else { continue }
             let left = state.isr.count { !ids.contains($0) && !down.contains($0) }
-            if left < min(minimum, state.replicas.count) {
+            if left < Redundancy.requiredInSync(minimum, of: state.replicas.count) {
                 world.fail(
                     "an approved stop keeps the minimum ISR",
                     "\(ids.sorted()) may stop while \(down) are down, but \(key) is \(state)")

@@ -198,16 +198,15 @@ struct AlterConfigsTests {
 
     @Test func `all brokers have the same min.insync.replicas`() throws {
         let name = "min.insync.replicas"
-        var cluster = try Cluster.of(2, properties: [name: "2"])
-        #expect(cluster.image.config(.brokerDefault)[name] == "2")
+        var cluster = try Cluster.of(2)
+        #expect(try cluster.set(.brokerDefault, name, "2") == nil)
         #expect(
             try cluster.set(.broker(1), name, "1")
                 == .init(.invalidConfig, "Broker-level \(name) cannot be altered while ELR is enabled."))
-        #expect(
-            try alter(&cluster, .brokerDefault, (name, .delete, nil))
-                == .init(.invalidConfig, "Cluster-level \(name) cannot be removed while ELR is enabled."))
+        // At this level each node would fall back on its own file.
+        #expect(try alter(&cluster, .brokerDefault, (name, .delete, nil))?.code == .unsupportedVersion)
         let replacement = ConfigReplacement(resource: .brokerDefault, values: [("log.retention.ms", "5")])
-        #expect(try cluster.refusal(.alterConfigs([replacement], validateOnly: false))?.code == .invalidConfig)
+        #expect(try cluster.refusal(.alterConfigs([replacement], validateOnly: false))?.code == .unsupportedVersion)
         #expect(try cluster.set(.brokerDefault, name, "3") == nil)
         #expect(cluster.controller.configs.topic("a", name).value == "3")
     }

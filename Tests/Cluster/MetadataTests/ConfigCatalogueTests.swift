@@ -38,6 +38,7 @@ struct ConfigCatalogueTests {
         "node.id", "broker.id", "process.roles", "controller.listener.names", "log.dir", "num.network.threads",
         "socket.send.buffer.bytes", "socket.receive.buffer.bytes", "metric.reporters", "principal.builder.class",
         "queued.max.request.bytes", "socket.listen.backlog.size", "broker.session.timeout.ms",
+        "default.replication.factor", "min.insync.replicas",
     ]
 
     @Test func `every synonym is a broker configuration, and the defaults agree`() throws {

@@ -49,10 +49,7 @@ struct EffectiveConfigsTests {
         let cluster = try Cluster.of(1)
         let values = configs(cluster).topic("a").map { "\($0.name)=\($0.value ?? "null")" }
         #expect(values == Self.kafkaDefaults)
-        // A new cluster sets one itself.
-        let set = configs(cluster).topic("a").filter { $0.source != .default }
-        #expect(set.map(\.name) == ["min.insync.replicas"])
-        #expect(set.map(\.source) == [.dynamicDefaultBroker])
+        #expect(configs(cluster).topic("a").allSatisfy { $0.source == .default })
     }
 
     /// As Kafka tells them: a value that stands under another name alone is not told.

@@ -18,7 +18,7 @@ struct InternalTopicTests {
         try cluster.run(.autoCreateTopics([offsets, transactions]))
     }
 
-    private mutating func grow() { cluster.append(cluster.controller.growInternalTopics()) }
+    private mutating func grow() { cluster.append(cluster.controller.growTopics()) }
 
     private mutating func catchUp(_ topic: String) throws {
         let state = try cluster.partition(topic)
@@ -30,20 +30,20 @@ struct InternalTopicTests {
     }
 
     @Test mutating func `replicas are added as brokers join, one reassignment at a time`() throws {
-        #expect(cluster.controller.growInternalTopics().isEmpty)
+        #expect(cluster.controller.growTopics().isEmpty)
         try cluster.start(2)
         grow()
         #expect(try cluster.partition(transactions).adding == [2])
         #expect(try cluster.partition(transactions).inSyncLimit == nil, "metadata.version 1 cannot store it")
         try cluster.start(3)
-        #expect(cluster.controller.growInternalTopics().isEmpty)
+        #expect(cluster.controller.growTopics().isEmpty)
         try catchUp(transactions)
         grow()
         try catchUp(transactions)
         #expect(try cluster.partition(transactions).isr == [1, 2, 3])
         #expect(try cluster.partition(transactions).leaderEpoch == 0)
         try cluster.start(4)
-        #expect(cluster.controller.growInternalTopics().isEmpty)
+        #expect(cluster.controller.growTopics().isEmpty)
     }
 
     @Test mutating func `the required ISR rises only when the copy is done`() throws {
@@ -74,13 +74,13 @@ struct InternalTopicTests {
         #expect(try cluster.set(.broker(3), "cordoned.log.dirs", "*") == nil)
         let epoch = try cluster.start(4)
         try cluster.run(.strainDirectories(4, epoch: epoch, full: [Cluster.directory(4)], strained: []))
-        #expect(cluster.controller.growInternalTopics().isEmpty)
+        #expect(cluster.controller.growTopics().isEmpty)
     }
 
     @Test mutating func `a leaderless partition gets no empty replica that could be elected`() throws {
         try cluster.start(2)
         try cluster.fence(1)
-        #expect(cluster.controller.growInternalTopics().isEmpty)
+        #expect(cluster.controller.growTopics().isEmpty)
     }
 
     @Test mutating func `an older transaction topic does not inherit unclean elections`() throws {

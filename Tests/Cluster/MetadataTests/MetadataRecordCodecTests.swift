@@ -36,6 +36,7 @@ struct MetadataRecordCodecTests {
         return [
             (.clusterFormatted(clusterID: "id"), "0100026964"),
             (.featureSet(name: "f", level: 3), "020001660003"),
+            (.replicaTargetSet(topic, 3), "23000102030405060708090a0b0c0d0e0f100003"),
             (
                 .brokerRegistered(broker),
                 "03000000000300000000000001020102030405060708090a0b0c0d0e0f10010150016823"

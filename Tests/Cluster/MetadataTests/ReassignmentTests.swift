@@ -27,11 +27,12 @@ struct ReassignmentTests {
     }
 
     @Test(arguments: [([1], [1, 2, 3]), ([1], [2, 3]), ([1, 3, 4], [2, 3])] as [([BrokerID], [BrokerID])])
-    func `a move remembers that a copy has been in sync, and leaves the minimum ISR alone`(
+    func `a move remembers that a copy has been in sync, and leaves a chosen minimum ISR alone`(
         source: [BrokerID], target: [BrokerID]
     ) throws {
         var cluster = try cluster(source)
         cluster.append([.featureSet(name: MetadataVersion.feature, level: MetadataVersion.latest.rawValue)])
+        #expect(try cluster.set(.topic("a"), "min.insync.replicas", "1") == nil)
         try sync(&cluster, [1])
         _ = try move(&cluster, to: target)
         var state = try cluster.partition("a")

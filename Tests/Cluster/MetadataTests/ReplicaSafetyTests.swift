@@ -64,7 +64,7 @@ struct ReplicaSafetyTests {
 
     @Test(arguments: [LogReport.Condition.refilling, .restarted])
     func `empty logs elect a leader only if they were never written`(condition: LogReport.Condition) throws {
-        var cluster = try Cluster.replicated([])
+        var cluster = try Cluster.replicated([("min.insync.replicas", "1")])
         for id: BrokerID in [2, 3, 1] { try cluster.restart(id) }
         for directory in [ReplicaDirectory.emptied, Cluster.directory(1)] {
             let assignment = DirectoryAssignment(partition: try cluster.key("t"), directory: directory)

@@ -86,6 +86,7 @@ def test_check_prints_no_secret(make_broker, monkeypatch, output):
 def test_a_stored_value_is_reported_with_the_command_that_changes_it(make_broker):
     broker = make_broker(**{"min.insync.replicas": 1, "log.retention.hours": 2, "max.connections": 100})
     config(broker, "set", "--broker", "1", "log.retention.ms=1000", "max.connections=100")
+    config(broker, "set", "--cluster", "min.insync.replicas=1")
     assert not logged(broker, "overridden")
     broker.stop()
     broker.properties["min.insync.replicas"] = 2

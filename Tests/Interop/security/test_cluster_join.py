@@ -127,8 +127,9 @@ def test_three_commands_make_a_protected_cluster_and_one_more_an_application(fir
     second = join(machine(), first)
     third = join(machine(), second, first.token)
     eventually(lambda: first.voters() == [1, 2, 3], 60)
-    assert "few_replicas" in first.notes() and "Authentication failed" not in third.log()
-    first.tool("topic", "alter", "early", "--replication-factor", 3)
+    assert "Authentication failed" not in third.log()
+    early = ("topic", "describe", "early", "--json")
+    eventually(lambda: len(json.loads(first.tool(*early))["partitions"][0]["isr"]) == 3, 60)
 
     # The second machine has no password, only its certificate.
     config = application(second)

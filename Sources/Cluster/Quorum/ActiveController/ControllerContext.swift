@@ -11,7 +11,7 @@ final class ControllerContext {
     /// Rate limits that a re-election does not lift.
     struct Pacing {
         var nextControllerZnodeAttempt: Instant = Instant(nanoseconds: 0)
-        var nextInternalTopicCheck: Instant = Instant(nanoseconds: 0)
+        var nextGrowthCheck: Instant = Instant(nanoseconds: 0)
         var nextSilentVoterCheck: Instant = Instant(nanoseconds: 0)
     }
 

@@ -1,4 +1,5 @@
 import BrokerRuntime
+import Consensus
 import Controller
 import Metadata
 import MetadataLog
@@ -11,25 +12,45 @@ final class MetadataCommands: ControllerPart {
     private static let itemsMax: Int = 1000
     /// In multiples of `leader.election.wait.ms`. A broker whose disk hangs keeps its session.
     private static let recoveryWaitFactor: Int64 = 60
+    /// How long a new controller lets the creation of topics wait for voters that have never registered.
+    private static let registrationWaitMs: Int64 = 5000
 
     let proposer: Proposer
     private var commands: Queue<(command: MetadataCommand, requester: Asker)> = Queue()
     /// By the session of a fenced broker: when elections stop waiting for it.
     private var recoveryDeadlines: [Int64: Instant] = [:]
 
-    init(_ proposer: Proposer) { self.proposer = proposer }
+    /// Creations that wait for the voters of a new cluster, because without them a topic would get too few replicas.
+    private var creations: [(command: MetadataCommand, requester: Asker)] = []
+    private let registrationDeadline: Instant
+
+    init(_ proposer: Proposer) {
+        self.proposer = proposer
+        registrationDeadline = proposer.context.turn.now.instant.adding(milliseconds: Self.registrationWaitMs)
+    }
 
     var isEmpty: Bool { commands.isEmpty }
-    var waiting: [Asker] { commands.elements.map(\.requester) }
+    var waiting: [Asker] { commands.elements.map(\.requester) + creations.map(\.requester) }
 
     func enqueue(_ command: MetadataCommand, for requester: Asker) { commands.append((command, requester)) }
 
     func advance() {
+        if !creations.isEmpty, !awaitsVoters {
+            for creation in exchange(&creations, with: []) { commands.append(creation) }
+        }
         var items = 0
         while items < Self.itemsMax, let (command, requester) = commands.popFirst() {
+            if command.createsTopics, awaitsVoters {
+                creations.append((command, requester))
+                continue
+            }
             proposer.beginCommand()
             items += max(command.itemCount, decide(command, for: requester))
         }
+    }
+
+    private var awaitsVoters: Bool {
+        now < registrationDeadline && replica.voters.keys.contains { state.metadata.image.node($0.id) == nil }
     }
 
     /// - Returns: the number of records proposed.
@@ -81,6 +102,13 @@ final class MetadataCommands: ControllerPart {
 }
 
 extension MetadataCommand {
+    fileprivate var createsTopics: Bool {
+        switch self {
+        case .createTopics, .autoCreateTopics: true
+        default: false
+        }
+    }
+
     /// A client can name thousands of items in one command.
     fileprivate var itemCount: Int {
         switch self {

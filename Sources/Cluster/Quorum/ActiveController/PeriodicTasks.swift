@@ -15,6 +15,8 @@ final class PeriodicTasks: ControllerPart {
     private var nextZnodeSweep: Instant = .distantFuture
     private var nextBalance: Instant = .distantFuture
     private var nextTokenSweep: Instant = .distantFuture
+    /// The offset of the metadata that `growTopics` saw last.
+    private var grownAt: Offset?
 
     init(_ proposer: Proposer, _ commands: MetadataCommands) {
         self.proposer = proposer
@@ -34,7 +36,7 @@ final class PeriodicTasks: ControllerPart {
     func advance() {
         removeExpiredZnodes()
         electPreferredLeaders()
-        growInternalTopics()
+        growTopics()
         removeExpiredTokens()
     }
 
@@ -57,14 +59,13 @@ final class PeriodicTasks: ControllerPart {
         commands.enqueue(.electLeaders(nil, unclean: false), for: .nobody)
     }
 
-    private func growInternalTopics() {
-        guard context.pacing.nextInternalTopicCheck <= now else { return }
-        context.pacing.nextInternalTopicCheck = now.adding(milliseconds: 1000)
-        let records = state.metadata.growInternalTopics()
+    private func growTopics() {
+        guard context.pacing.nextGrowthCheck <= now, grownAt != state.metadata.image.lastOffset else { return }
+        context.pacing.nextGrowthCheck = now.adding(milliseconds: 1000)
+        grownAt = state.metadata.image.lastOffset
+        let records = state.metadata.growTopics()
         if records.isEmpty { return }
-        turn.log(
-            .info, "Bringing internal topics to their configured replication.",
-            [("records", "\(records.count)")])
+        turn.log(.info, "Bringing topics to their full replication.", [("records", "\(records.count)")])
         proposer.beginCommand()
         proposer.propose(records: records)
     }

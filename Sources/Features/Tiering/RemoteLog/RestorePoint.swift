@@ -46,7 +46,7 @@ package struct RestorePoint: Sendable {
         records = configs.image.snapshotRecords.compactMap { record in
             switch record {
             case .topicCreated, .producerIDsAllocated, .aclCreated, .clientQuotaSet, .scramCredentialSet,
-                .remote(.source):
+                .remote(.source), .replicaTargetSet:
                 return record
             case .configSet(let resource, let name, _):
                 let isPortable =

@@ -31,7 +31,8 @@ struct APICall {
     }
 
     func minInSyncReplicas(of topic: String) -> Int {
-        Int(effectiveConfigs[TopicProperties.minInSyncReplicas, of: .topic(topic)])
+        let setting = TopicProperties.minInSyncReplicas
+        return Int(setting.value(from: effectiveConfigs.topic(topic, setting.name).value))
     }
 
     func text(_ name: String) -> String? { parameters[name]?.string }

@@ -271,7 +271,7 @@ private func ends<Request: RequestMessage>(_ request: Request.Type) -> [Int16] {
         #expect(try harness.describe(99, "x").errorCode == ErrorCode.invalidRequest.rawValue)
         #expect(try harness.describe(8, "1").configs.map(\.name) == ["root"])
         #expect(try harness.describe(8, "").errorCode == ErrorCode.invalidRequest.rawValue)
-        #expect(try harness.describe(4, "").configs.map(\.name) == ["min.insync.replicas"])
+        #expect(try harness.describe(4, "").configs.isEmpty)
     }
 
     @Test(arguments: ends(AlterConfigsRequest.self)) func `all values of a resource are replaced`(
@@ -317,7 +317,7 @@ private func ends<Request: RequestMessage>(_ request: Request.Type) -> [Int16] {
         #expect(try harness.alter(4, "1", [("log.dirs", 0, "/x")]).errorCode != 0, "read-only")
         #expect(try harness.alter(4, "7", [("log.retention.ms", 0, "1")]).errorCode != 0, "another broker")
         #expect(try harness.alter(4, "", [("log.retention.ms", 0, "77")]).errorCode == 0)
-        #expect(try harness.describe(4, "").configs.map(\.name) == ["log.retention.ms", "min.insync.replicas"])
+        #expect(try harness.describe(4, "").configs.map(\.name) == ["log.retention.ms"])
         var request = IncrementalAlterConfigsRequest()
         request.resources = []
         #expect(try harness.ask(request, version: version).responses.isEmpty)

@@ -21,8 +21,8 @@ struct ISRResponseTests {
 
     init() throws {
         harness = try BrokerHarness(disks: [SimulatedDisk(name: "a"), SimulatedDisk(name: "b")])
-        key = TopicIDPartition(
-            topic: try harness.createTopic("t", configs: ["write.caching": "true"]).topicId, partition: 0)
+        let configs = ["write.caching": "true", "min.insync.replicas": "1"]
+        key = TopicIDPartition(topic: try harness.createTopic("t", configs: configs).topicId, partition: 0)
         commit(state(10, isr: [1]))
     }
 

@@ -121,6 +121,8 @@ package struct RestorePlan {
         records += configs.sorted { $0.key < $1.key }.map {
             .configSet(.topic(topic.name), name: $0.key, value: $0.value)
         }
+        let target: Int16? = image.replicaTargets[topic.id]
+        if let target { records.append(.replicaTargetSet(topic.id, target)) }
         var hasUnknownEnd = false
         var (bytes, skipped, factor) = (Int64(0), Int64(0), 0)
         for (index, state) in image.partitions(of: topic).enumerated() {
@@ -148,12 +150,13 @@ package struct RestorePlan {
             warnings.append(StoredPoint.warning(ofSkipped: skipped, in: topic.name))
         }
         warnings += StoredPoint.warnings(ofEmptyPartitionsIn: topic, image)
-        let lowered = "Replication factors are lowered to \(brokerCount), the number of registered brokers."
+        let lowered =
+            "Replication factors are lowered to \(brokerCount), the number of registered brokers, until more join."
         if factor > brokerCount, !warnings.contains(lowered) { warnings.append(lowered) }
         topics.append(
             Topic(
                 name: topic.name, partitions: topic.partitionCount,
-                replicationFactor: min(factor, brokerCount), remoteBytes: bytes,
+                replicationFactor: min(max(factor, Int(target ?? 0)), brokerCount), remoteBytes: bytes,
                 hasRecords: image.isTiered(topic.name)))
     }
 
