@@ -20,7 +20,7 @@ struct DeadLetterSetup {
     }
 
     /// Keeps an existing topic if it can take the letters.
-    /// - Parameter source: the queue's topic, whose replication factor and tiering the letters get.
+    /// - Parameter source: the queue's topic, whose tiering the letters get, and at least its replicas.
     /// - Returns: the reason why the group cannot use the topic.
     func create(for source: String, _ queues: QueueSession) throws -> String? {
         if let problem = ShareConfig.problem(ofName: topic, prefix: "") { return problem }
@@ -33,11 +33,9 @@ struct DeadLetterSetup {
             + ["retention.ms", "retention.bytes"].map { ($0, "-1") }
         let tiering = "remote.storage.enable"
         if let value = try queues.topicSetting(tiering, of: source) { configs.append((tiering, value)) }
-        let request = AdminRequests.createTopics(
-            [topic], partitions: 1, replicationFactor: factor, configs: configs, validateOnly: false)
-        guard let result = try queues.session.call(request).topics.first else {
-            return "the broker's response names no topic"
-        }
+        let created = try queues.session.createTopic(
+            topic, partitions: 1, replicasAtLeast: factor, configs: configs, validateOnly: false)
+        guard let result = created else { return "the broker's response names no topic" }
         switch ErrorCode.of(result.errorCode) {
         case .none: return nil
         case .topicAlreadyExists: return try queues.problem(ofDeadLetterTopic: topic, reading: [source])

@@ -194,15 +194,9 @@ package struct TopicRestore {
         }
         let markers: [(name: String, value: String)] =
             [(MirrorConfig.source, origin)] + (holdsConsumers ? [(Self.pendingPositions, "true")] : [])
-        var result: CreateTopicsResponse.CreatableTopicResult?
-        for factor in stride(from: source.replicationFactor, through: 1, by: -1) {
-            let request = AdminRequests.createTopics(
-                [target], partitions: Int32(source.partitions.count), replicationFactor: factor,
-                configs: kept + configs + markers, validateOnly: validateOnly)
-            result = try connection.call(request).topics.first
-            if result?.errorCode != ErrorCode.invalidReplicationFactor.rawValue { break }
-        }
-        return result
+        return try connection.createTopic(
+            target, partitions: Int32(source.partitions.count), replicasAtLeast: source.replicationFactor,
+            configs: kept + configs + markers, validateOnly: validateOnly)
     }
 
     private func create() throws {
