@@ -3,7 +3,7 @@ package import Configuration
 /// The balancer's properties that the controller reads too.
 package enum HealingProperties {
     package static let mode: Setting<String> = .init(
-        "balancer.mode", "off", in: .oneOf(["off", "repair", "full"]), reach: .clusterWide,
+        "balancer.mode", "repair", in: .oneOf(["off", "repair", "full"]), reach: .clusterWide,
         "What the cluster does without a command. repair replaces the replicas and votes of lost nodes, and fixes racks and filling disks. full also uses new brokers and evens out load. Needletail only."
     )
     package static let brokerTimeoutMs: Setting<Int64> = .init(

@@ -346,6 +346,8 @@ final class ExecutorTests {
     @Test func `nothing moves by itself while the mode is off, many brokers are away, or an upgrade is open`()
         throws
     {
+        #expect(policy().mode == "repair" && policy().automaticIntent != nil)
+        try set("balancer.mode", to: "off", on: .brokerDefault)
         #expect(policy().automaticIntent == nil)
         try set("balancer.mode", to: "full", on: .brokerDefault)
         #expect(BalancePlan(model, policy([2: 1000]).scope(of: .automatic)).moves.isEmpty)
