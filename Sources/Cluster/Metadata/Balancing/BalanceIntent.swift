@@ -7,6 +7,8 @@ package enum BalanceTask: Hashable, Sendable, CustomStringConvertible {
     case rebalance
     case drain(BrokerID)
     case replicationFactor(topic: String, Int32)
+    /// Every partition with fewer replicas gets this many. From `MetadataVersion.safeDefaults` on.
+    case raiseReplication(Int32)
 
     /// The stored form, which requests use too.
     package var fields: (kind: Int8, number: Int32, topic: String) {
@@ -15,6 +17,7 @@ package enum BalanceTask: Hashable, Sendable, CustomStringConvertible {
         case .rebalance: (1, 0, "")
         case .drain(let id): (2, id.value, "")
         case .replicationFactor(let topic, let factor): (3, factor, topic)
+        case .raiseReplication(let factor): (4, factor, "")
         }
     }
 
@@ -25,6 +28,7 @@ package enum BalanceTask: Hashable, Sendable, CustomStringConvertible {
         case 2 where number >= 0: self = .drain(BrokerID(number))
         case 3 where number >= 1 && TopicName.problem(topic) == nil:
             self = .replicationFactor(topic: topic, number)
+        case 4 where number >= 1: self = .raiseReplication(number)
         default: return nil
         }
     }
@@ -35,6 +39,7 @@ package enum BalanceTask: Hashable, Sendable, CustomStringConvertible {
         case .rebalance: "cluster rebalance"
         case .drain(let id): "cluster drain \(id)"
         case .replicationFactor(let topic, let factor): "topic alter \(topic) --replication-factor \(factor)"
+        case .raiseReplication: "cluster raise-replication"
         }
     }
 

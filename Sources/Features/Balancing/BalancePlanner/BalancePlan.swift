@@ -89,6 +89,15 @@ extension BalanceTask {
         case .automatic, .rebalance: false
         case .drain(let id): partition.replicas.contains(id) || partition.removing.contains(id)
         case .replicationFactor(let topic, _): partition.name.topic == topic
+        case .raiseReplication(let factor): partition.replicas.count < factor
+        }
+    }
+
+    /// The number of replicas that the task gives the partitions that it concerns.
+    var replicaCount: Int? {
+        switch self {
+        case .automatic, .rebalance, .drain: nil
+        case .replicationFactor(_, let factor), .raiseReplication(let factor): Int(factor)
         }
     }
 }

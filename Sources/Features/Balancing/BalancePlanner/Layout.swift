@@ -122,9 +122,9 @@ final class Layout {
     private func add(_ partition: ClusterModel.Partition, firstReplica first: Int) {
         let index = partitions.count
         let isMovable = !partition.replicas.isEmpty && mayMove(partition, replicas[first...])
-        if isMovable, case .replicationFactor(_, let factor) = scope.task {
+        if isMovable, let factor = scope.task.replicaCount {
             // One more than there are brokers is enough to find that the factor is too high.
-            while replicas.count - first < min(Int(factor), nodes.count + 1) {
+            while replicas.count - first < min(factor, nodes.count + 1) {
                 replicas.append(
                     Replica(partition: index, originalNode: Self.nowhere, originalDisk: Self.nowhere))
             }
@@ -151,7 +151,7 @@ final class Layout {
         case .automatic:
             !partition.isPinned && partition.hasLeader
                 && (!partition.isMoving || own.contains { nodes[$0.originalNode].isLeaving })
-        case .replicationFactor: !partition.isMoving && scope.task.concerns(partition)
+        case .replicationFactor, .raiseReplication: !partition.isMoving && scope.task.concerns(partition)
         case .drain(let id):
             // A reassignment that waits for a stopped broker, or for a replica that cannot catch up, would never end.
             own.contains {

@@ -9,7 +9,7 @@ struct ReplicaCountGoal: Goal {
 
     init(_ layout: Layout) {
         self.layout = layout
-        factor = if case .replicationFactor(_, let factor) = layout.scope.task { Int(factor) } else { nil }
+        factor = layout.scope.task.replicaCount
     }
 
     func pursue() {

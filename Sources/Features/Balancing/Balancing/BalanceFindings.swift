@@ -20,7 +20,7 @@ package struct BalanceFindings: Sendable {
         checkStates(policy, voters: voters)
         checkThrottles(model, policy.image)
         checkVoters(voters, policy.image)
-        all += EnrollmentFindings(policy.image).all
+        all += EnrollmentFindings(policy.image).all + RedundancyFindings(policy.configs).all
     }
 
     private mutating func add(_ code: String, _ message: String, _ remedy: String, isProblem: Bool = false) {

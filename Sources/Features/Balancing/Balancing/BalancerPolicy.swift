@@ -6,7 +6,7 @@ package import Vocabulary
 
 /// Decides what the balancer may do, from the mode and the state of the brokers.
 package struct BalancerPolicy: Sendable {
-    private let configs: EffectiveConfigs
+    let configs: EffectiveConfigs
     private let stopped: Set<BrokerID>
     /// The brokers in the state `lost`.
     package let lost: Set<BrokerID>

@@ -5,8 +5,6 @@ import Vocabulary
 
 /// What `cluster status` says is still unprotected in a cluster that `cluster init` has created.
 struct EnrollmentFindings {
-    private static let namedMax: Int = 5
-
     private(set) var all: [DescribeBalanceResponse.BalanceFinding] = []
 
     init(_ image: ClusterImage) {
@@ -32,25 +30,12 @@ struct EnrollmentFindings {
                 "On a new disk or machine, run 'needletail cluster join' with the same --host, and not 'format'."
             )
         }
-        guard image.brokers.count >= size else {
-            add(
-                "few_nodes",
-                "The cluster has \(image.brokers.count) of the \(size) brokers that it needs to survive the loss of one. "
-                    + "Until then, new topics have fewer replicas.",
-                "Run 'needletail cluster join' on more machines.")
-            return
-        }
-        let small: [String] = image.topicsByName.filter { topic in
-            !topic.isInternal && image.partition(topic.id, 0)?.replicas.count ?? size < size
-        }.map(\.name)
-        guard let first = small.first else { return }
-        let rest: String = small.count > Self.namedMax ? " and \(small.count - Self.namedMax) more" : ""
+        guard image.brokers.count < size else { return }
         add(
-            "few_replicas",
-            "These topics have fewer than \(size) replicas, so the loss of one broker can stop them: "
-                + "\(small.prefix(Self.namedMax).joined(separator: ", "))\(rest).",
-            "Run 'needletail topic alter \(first) --replication-factor \(size)', and likewise for the others."
-        )
+            "few_nodes",
+            "The cluster has \(image.brokers.count) of the \(size) brokers that it needs to survive the loss of one. "
+                + "Topics gain their other replicas as brokers join.",
+            "Run 'needletail cluster join' on more machines.")
     }
 
     private mutating func add(_ code: String, _ message: String, _ remedy: String) {

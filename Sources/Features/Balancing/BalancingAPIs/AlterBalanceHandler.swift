@@ -22,7 +22,9 @@ struct AlterBalanceHandler: AnyBrokerHandler, AuditedHandler {
                     stateVersion: loop.image.balancer.version))
         }
         // The controller checks too, but one of an older release could not decode the command.
-        do { try loop.image.require(.balancing) } catch { return respond(error) }
+        let level: MetadataVersion =
+            if case .raiseReplication? = request.task { .safeDefaults } else { .balancing }
+        do { try loop.image.require(level) } catch { return respond(error) }
         guard let task = request.task, task != .automatic, request.parallel > 0, request.bytesPerSecond != 0
         else {
             return respond(

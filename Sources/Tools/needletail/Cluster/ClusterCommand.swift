@@ -33,7 +33,7 @@ struct ClusterCommand: ParsableCommand {
             ClusterInit.self, ClusterJoin.self, ClusterToken.self, ClusterStatus.self, ClusterCanStop.self, ClusterDiagnostics.self, ClusterBrokers.self, ClusterNodes.self,
             ClusterPlan.self, ClusterActions.self, ClusterMaintenance.self, ClusterQuorum.self, ClusterAddVoter.self,
             ClusterRemoveVoter.self, ClusterTransferLeadership.self, ClusterSnapshot.self,
-            ClusterCordon.self, ClusterDrain.self, ClusterRebalance.self, ClusterUnregister.self,
+            ClusterCordon.self, ClusterDrain.self, ClusterRebalance.self, ClusterRaiseReplication.self, ClusterUnregister.self,
             ClusterUpgrade.self, ClusterRecover.self, ClusterRestore.self, ClusterResetBucket.self,
         ])
 }
