@@ -48,6 +48,7 @@ package struct OptionSetting {
         [
             "faults": FaultOptions.names, "actions": OperatorAction.allCases.map(\.rawValue),
             "episodes": HistoryOptions.Episode.allCases.map(\.rawValue),
+            "losses": DefaultsOptions.Loss.allCases.map(\.rawValue),
             "sickness": Sickness.allCases.map(\.rawValue),
             "storeFaults": StoreOptions.Fault.allCases.map(\.rawValue),
             "topic": TopicSpec.Policy.allCases.map(\.rawValue) + TopicSpec.features.map(\.key),
@@ -99,6 +100,18 @@ package struct OptionSetting {
         return all.merging(workloadSetters) { first, _ in first }.merging(shareSetters) { first, _ in first }
             .merging(livenessSetters) { first, _ in first }.merging(tieringSetters) { first, _ in first }
             .merging(historySetters) { first, _ in first }.merging(agingSetters) { first, _ in first }
+            .merging(defaultsSetters) { first, _ in first }
+    }
+
+    /// Each of these turns the run without configuration on.
+    private static var defaultsSetters: [String: Setter] {
+        let all: [String: Setter] = ["defaults": { $1 == "true" ? () : nil }, "losses": list(\.defaults.losses)]
+        return all.mapValues { setter in
+            { options, text in
+                options.enableDefaults()
+                return setter(&options, text)
+            }
+        }
     }
 
     /// Each of these turns the aging mode on.

@@ -88,10 +88,10 @@ package final class Simulation {
     // MARK: - Phases
 
     private func comeUp() {
-        cluster.inspect(everyMs: options.aging.isEnabled ? 2000 : 250)
+        cluster.inspect(everyMs: options.aging.isEnabled || options.defaults.isEnabled ? 2000 : 250)
         for node in cluster.nodes {
             node.mayFail = false
-            node.start()
+            if options.joinsLate(node.number) { node.isHeldDown = true } else { node.start() }
         }
         for client in cluster.clients { client.start() }
         if !hasOperatorFaults { for client in cluster.kafkaClients { client.start() } }
@@ -109,6 +109,7 @@ package final class Simulation {
         if options.runsApplications { cluster.applications = ApplicationWorkload(options, cluster: cluster) }
         if options.history.isEnabled { return HistoryScenario(steps).run() }
         if options.aging.isEnabled { return AgingScenario(steps).run() }
+        if options.defaults.isEnabled { return DefaultsScenario(steps).run() }
         steps.carryOutFaults()
         guard !hasOperatorFaults || cluster.topics != nil, world.failure == nil else { return }
         plan.begin()
@@ -137,7 +138,7 @@ package final class Simulation {
         settleTransactions()
         cluster.shares?.drainAndCheck()
         cluster.schemas?.finish()
-        if cluster.store != nil, !options.aging.isEnabled { cluster.awaitRestorePoint() }
+        if cluster.store != nil, !options.aging.isEnabled, !options.defaults.isEnabled { cluster.awaitRestorePoint() }
         if cluster.workload.counters.expired > expired {
             world.fail("healthy sessions do not expire", "\(cluster.workload.counters.expired - expired) expired")
         }

@@ -44,6 +44,7 @@ package struct SimulationOptions: Sendable {
     package var liveness = LivenessOptions()
     package var history: HistoryOptions
     package var aging: AgingOptions = AgingOptions()
+    package var defaults: DefaultsOptions
     package var usesSchemas = false
     /// Applications use the ledger's topics through the product's own client.
     var runsApplications: Bool = false
@@ -59,6 +60,7 @@ package struct SimulationOptions: Sendable {
         var chance = SeededGenerator(seed: seed ^ 0x0B71_0115)
         voters = [1, 3, 3, 3, 5, 5, 7].randomElement(using: &chance)!
         history = HistoryOptions.drawn(seed: seed)
+        defaults = DefaultsOptions.drawn(seed: seed)
         brokers = voters + (chance.once(in: 3) ? 1 : 0)
         network = NetworkOptions()
         let latency = [100, 500, 2000, 10_000].randomElement(using: &chance)! as Int64
@@ -147,7 +149,7 @@ package struct SimulationOptions: Sendable {
     mutating func fitSeparateControllers() {
         guard hasSeparateControllers else { return }
         voters = min(voters, 3)
-        (brokers, startsAtInitialVersion) = (voters + (liveness.isEnabled ? brokers : 3), false)
+        (brokers, startsAtInitialVersion) = (voters + (liveness.isEnabled || defaults.isEnabled ? brokers : 3), false)
         faults.rotting = Array(faults.rotting.filter { $0 <= voters }.prefix((voters - 1) / 2))
         faults.operations.faults.removeAll { [.upgrade, .majorityLoss, .lateWitness].contains($0) }
     }
@@ -163,7 +165,7 @@ package struct SimulationOptions: Sendable {
             + (isSecured ? ", secured" : "") + (usesSchemas ? ", schemas" : "") + (runsApplications ? ", applications" : "")
             + ", topics \(workload.topics.specs), actions \(workload.topics.actions.map(\.rawValue))"
             + (workload.shares.isEnabled ? ", \(workload.shares)" : "")
-            + liveness.descriptionIfEnabled + history.descriptionIfEnabled + aging.descriptionIfEnabled + tieringDescription
+            + liveness.descriptionIfEnabled + history.descriptionIfEnabled + aging.descriptionIfEnabled + defaults.descriptionIfEnabled + tieringDescription
     }
 
     private var tieringDescription: String { store.isEnabled ? ", \(store), \(tiering)" : "" }

@@ -117,7 +117,7 @@ enum SimulatedBroker {
         config.properties.merge(options.workload.topics.brokerProperties) { _, given in given }
         config.properties.merge(options.store.brokerProperties) { _, given in given }
         if options.liveness.isEnabled { config.properties.merge(options.liveness.brokerProperties(brokers: options.brokerRoleCount)) { _, given in given } }
-        if options.aging.isEnabled { config.properties = [:] }
+        if options.aging.isEnabled || options.defaults.isEnabled { config.properties = [:] }
         config.properties.merge(options.properties) { _, given in given }
         // Workloads end by moving all clocks forward, which a node that cannot compare clocks would doubt for an hour.
         if !options.liveness.isEnabled { config.quorum.clockJumpHoldMs = clockJumpHoldMs }
@@ -127,6 +127,7 @@ enum SimulatedBroker {
         config.endpoints = [.init(listener: "PLAINTEXT", host: address(node.number), port: Int32(kafkaPort))]
         if options.workload.kafka.isBalanced { config.requestForwarding = .always }
         config.quorum.mayVote = node.number <= options.voters || options.history.isEnabled
+            || options.defaults.isEnabled && !options.hasSeparateControllers
         config.quorum.hasBrokerRole = !(options.hasSeparateControllers && config.quorum.mayVote)
         if config.isControllerOnly { config.endpoints = [] }
         config.hasMetadataOnlyDirectory = (options.liveness.hasMetadataDisk || options.history.isEnabled) && !config.isControllerOnly
