@@ -22,8 +22,17 @@ COMPACTED = {
 
 
 def properties(url: str) -> dict[str, Any]:
-    return {
+    """Topics opt in, and deleted records leave the bucket at once."""
+    return bucket_properties(url) | {
         "remote.log.storage.system.enable": "true",
+        "log.remote.storage.enable": "false",
+        "remote.storage.restore.retention.ms": 0,
+    }
+
+
+def bucket_properties(url: str) -> dict[str, Any]:
+    """The defaults for backups, with short intervals."""
+    return {
         "remote.storage.url": url,
         "remote.log.manager.task.interval.ms": 200,
         "remote.storage.upload.interval.ms": 1000,

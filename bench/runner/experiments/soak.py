@@ -45,6 +45,7 @@ SHORT_EXPIRY = {
     "transactional.id.expiration.ms": 60_000,
     "metadata.log.max.snapshot.interval.ms": 60_000,
     "remote.log.storage.system.enable": "true",
+    "remote.storage.restore.retention.ms": 60_000,
     "remote.storage.upload.interval.ms": 30_000,
     "remote.log.manager.task.interval.ms": 5000,
     "share.coordinator.state.topic.num.partitions": 3,

@@ -25,6 +25,7 @@ RECORDS_PER_GB = 10**9 // 1024
 
 def properties(run: Run, url: str) -> dict[str, Any]:
     usual = {"remote.log.storage.system.enable": "true", "remote.storage.url": url,
+             "log.remote.storage.enable": "false", "remote.storage.restore.retention.ms": 0,
              "remote.log.manager.task.interval.ms": 1000, "log.retention.check.interval.ms": 1000}
     return run.pick(usual, tiering.properties(url))
 

@@ -18,6 +18,11 @@ package struct PointRetention {
 
         package var id: Int64 { BucketLayout.offset(in: name) ?? 0 }
 
+        /// An estimate of its memory.
+        var byteCount: Int {
+            topics.values.reduce(0) { $0 + 64 + 16 * $1.count } + 64 * stableEnds.count + 256 * carried.count
+        }
+
         package init(
             name: String, time: Timestamp, topics: [TopicID: [Range<Offset>]] = [:],
             carried: [TopicIDPartition: RemoteLogState.Manifest] = [:],
@@ -57,6 +62,21 @@ package struct PointRetention {
         }
     }
 
+    /// The last point of every deleted topic stays, so thinning alone does not limit the points.
+    package struct Limit: Sendable {
+        /// The count is above that of all points in a week, at the default interval.
+        package static let standard: Limit = Limit(pointCount: 3000, byteCount: 256 << 20)
+
+        let pointCount: Int
+        /// Of their summaries.
+        let byteCount: Int
+
+        package init(pointCount: Int, byteCount: Int) {
+            self.pointCount = pointCount
+            self.byteCount = byteCount
+        }
+    }
+
     /// Two neighbouring points are at most about this fraction of their age apart.
     private static let spacing: Int64 = 8
     /// How many more points stay for records that no other has. A topic that is trimmed all the time would keep all.
@@ -66,9 +86,13 @@ package struct PointRetention {
     package private(set) var kept: [Summary] = []
     /// When the oldest of them can go, if time alone decides that.
     package private(set) var nextExpiry: Timestamp?
+    /// If the limit has cost points: the time of the oldest point after them.
+    package private(set) var limitedAt: Timestamp?
 
     /// - Parameter points: oldest first. The last stays, and so does the one with `completeID`.
-    package init(_ points: [Summary], completeID: Int64, retentionMs: Int64, now: Timestamp) {
+    package init(
+        _ points: [Summary], completeID: Int64, retentionMs: Int64, limit: Limit? = nil, now: Timestamp
+    ) {
         let cutoff = now.milliseconds - retentionMs
         var spared: [Int] = []
         for (point, next) in zip(points, points.dropFirst()) {
@@ -83,8 +107,19 @@ package struct PointRetention {
         }
         for index in spared.dropLast(Self.sparedMax).reversed() { kept.remove(at: index) }
         kept += points.suffix(1)
+        if let limit { dropOldest(beyond: limit, completeID: completeID) }
         if kept.count > 1, kept[0].id != completeID {
             nextExpiry = Timestamp(milliseconds: kept[1].time.milliseconds + retentionMs)
+        }
+    }
+
+    private mutating func dropOldest(beyond limit: Limit, completeID: Int64) {
+        var byteCount: Int = kept.reduce(0) { $0 + $1.byteCount }
+        while kept.count > limit.pointCount || byteCount > limit.byteCount,
+            let index = kept.dropLast().firstIndex(where: { $0.id != completeID })
+        {
+            byteCount -= kept.remove(at: index).byteCount
+            limitedAt = kept[index].time
         }
     }
 

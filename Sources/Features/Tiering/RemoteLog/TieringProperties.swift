@@ -19,8 +19,8 @@ package enum TieringProperties {
         "How long after a restored cluster stops its original keeps the objects that it uses. Needletail only."
     )
     package static let restoreRetentionMs: Setting<Int64> = .init(
-        "remote.storage.restore.retention.ms", 0, in: .atLeast(0), reach: .clusterWide,
-        "How far back a restore can go. Deleted records stay in the bucket that much longer. Needletail only."
+        "remote.storage.restore.retention.ms", 604_800_000, in: .atLeast(0), reach: .clusterWide,
+        "How far back a restore can go. Deleted records stay in the bucket that much longer. If it is not set, the oldest points also go when there are too many. Needletail only."
     )
     package static let skipsUploaded: Setting<Bool> = .init(
         "follower.fetch.last.tiered.offset.enable", false, reach: .clusterWide,

@@ -32,6 +32,8 @@ package final class RemoteStorage: Sendable {
         /// Why unused objects stay in the bucket.
         package var deletionProblem: String?
         package var leaseProblem: String?
+        /// Restore points were deleted within their retention, because there were too many.
+        package var hasLimitedPoints: Bool = false
         /// Why the records of a topic with `remote.storage.download` do not arrive.
         package var backfillProblem: String?
         /// A source whose objects are needed, and cannot be found.

@@ -18,6 +18,8 @@ package struct RemoteSettings {
     /// Whether restore points can be partial, and are marked before they are deleted.
     package let retainsPoints: Bool
     package let pointRetentionMs: Int64
+    /// The operator has chosen no retention for restore points, so it gives way to a `PointRetention.Limit`.
+    package let limitsPoints: Bool
     package let copyBytesPerSecond: Int64
     let skipsUploaded: Bool
 
@@ -34,6 +36,7 @@ package struct RemoteSettings {
         retainsPoints = configs.image.metadataVersion >= .retainedPoints
         pointRetentionMs =
             retainsPoints ? min(configs[TieringProperties.restoreRetentionMs], 1 << 50) : 0
+        limitsPoints = configs.broker(TieringProperties.restoreRetentionMs.name).source == .default
         copyBytesPerSecond = configs[TieringProperties.copyMaxBytesPerSecond]
         skipsUploaded = configs[TieringProperties.skipsUploaded]
     }

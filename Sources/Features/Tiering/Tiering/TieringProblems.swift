@@ -25,7 +25,7 @@ extension TieringFeature {
                 "no_object_store",
                 "\(broker) has no object store, but topics such as \(topic.name) have remote data.",
                 remedy:
-                    "Set remote.log.storage.system.enable and remote.storage.url, or turn tiering off for those topics."
+                    "Set remote.storage.url, without remote.log.storage.system.enable=false, or turn tiering off for those topics."
             )
         }
         if let error = counters.storeError {
@@ -56,6 +56,14 @@ extension TieringFeature {
                 "undeleted_objects", "\(broker) cannot delete unused objects: \(problem).",
                 remedy:
                     "Deleted records stay in the bucket until then. If the store refuses, allow DeleteObject and DeleteObjects."
+            )
+        }
+        if counters.hasLimitedPoints {
+            add(
+                "restore_points_limited",
+                "There were too many restore points, so the oldest were deleted early. 'needletail cluster restore --list' shows the others.",
+                remedy:
+                    "Set remote.storage.restore.retention.ms for the cluster, which lifts the limit, or raise remote.storage.upload.interval.ms. Each point takes memory for every partition."
             )
         }
         if let problem = counters.leaseProblem {

@@ -14,7 +14,7 @@ struct PointRetentionTests {
             name: sortableText(id) + "-1", time: Timestamp(milliseconds: ms), topics: topics)
     }
 
-    @Test func `by default only the newest and the last complete point stay`() {
+    @Test func `without a retention only the newest and the last complete point stay`() {
         let points = (1...4).map { point($0, at: $0) }
         #expect(PointRetention(points, completeID: 4, retentionMs: 0, now: 2).kept.map(\.id) == [4])
         let partial = PointRetention(points, completeID: 2, retentionMs: 0, now: 9)
@@ -58,6 +58,22 @@ struct PointRetentionTests {
         ]
         let retention = PointRetention([open] + later, completeID: 1, retentionMs: Self.day, now: 3_600_000)
         #expect(retention.kept.map(\.id) == [1, 2, 3])
+    }
+
+    @Test func `beyond the limit the oldest points go, except for the last complete one`() {
+        // Each is the last point of a topic, and takes 80 bytes.
+        let points = (1...6).map { point($0, at: $0, topics: [UUID128(high: 1, low: UInt64($0)): [0..<1]]) }
+        func retention(count: Int, bytes: Int) -> PointRetention {
+            PointRetention(
+                points, completeID: 2, retentionMs: Self.day,
+                limit: PointRetention.Limit(pointCount: count, byteCount: bytes), now: 3_600_000)
+        }
+        #expect(retention(count: 6, bytes: 480).kept.count == 6)
+        #expect(retention(count: 6, bytes: 480).limitedAt == nil)
+        for limited in [retention(count: 3, bytes: 480), retention(count: 6, bytes: 240)] {
+            #expect(limited.kept.map(\.id) == [2, 5, 6] && limited.limitedAt == 5)
+        }
+        #expect(retention(count: 0, bytes: 0).kept.map(\.id) == [2, 6])
     }
 
     @Test func `an idle cluster keeps the point before a deletion for the whole period`() {

@@ -32,6 +32,13 @@ final class ObjectCollector {
         return failures.reason
     }
 
+    /// Whether restores cannot go back as far as the default retention says.
+    var hasLimitedPoints: Bool {
+        guard let time = expiry.limitedAt, loop.remoteSettings.limitsPoints else { return false }
+        let ageMs: Int64 = loop.turn.now.expiryTime.milliseconds - time.milliseconds
+        return ageMs < loop.remoteSettings.pointRetentionMs
+    }
+
     func startIfDue() {
         let schedule = loop.image.remote.schedule
         guard !isRunning, !schedule.isCollected, !schedule.isForked, let newest = schedule.newest,

@@ -29,6 +29,9 @@ final class PointExpiry {
     private var collectedUpTo: String?
     /// The sources that were searched for since their takeover.
     private var located: Set<UUID128> = []
+    /// The latest `PointRetention.limitedAt`.
+    private(set) var limitedAt: Timestamp?
+    private var limitLine: RepeatedLine = RepeatedLine()
 
     init(loop: ControlEnvironment) { self.loop = loop }
 
@@ -82,7 +85,9 @@ final class PointExpiry {
                         ? found : found + [PointRetention.Summary(name: newest.name, time: newest.time)]
                     let retention = PointRetention(
                         points, completeID: schedule.completeID, retentionMs: retentionMs,
+                        limit: loop.remoteSettings.limitsPoints ? .standard : nil,
                         now: loop.turn.now.deletionTime)
+                    if let time = retention.limitedAt { noteLimit(at: time) }
                     let kept = Set(retention.kept.map(\.name))
                     let expired = older.filter { !kept.contains($0) }
                     let unmarked =
@@ -104,6 +109,15 @@ final class PointExpiry {
                 }
             }
         }
+    }
+
+    private func noteLimit(at time: Timestamp) {
+        limitedAt = time
+        guard limitLine.occurred(at: loop.now) != nil else { return }
+        loop.log(
+            .warning,
+            "Too many restore points; deleting the oldest early. Set remote.storage.restore.retention.ms to keep them.",
+            [("oldest.restore.point.time", "\(time)")])
     }
 
     private func names(below prefix: String, _ steps: BucketSteps, then next: @escaping ([String]) -> Void) {
