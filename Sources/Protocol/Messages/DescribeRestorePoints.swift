@@ -121,10 +121,11 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
         package var isExpired: Bool = false
         package var warnings: [String] = []
         package var topics: [PointTopic] = []
+        package var lacksRecords: Bool = false
 
         package init() {}
 
-        package init(clusterId: String = "", history: UUID128 = UUID128.zero, name: String = "", timestamp: Int64 = 0, topicCount: Int32 = 0, remoteBytes: Int64 = 0, partitionsBehind: Int32 = 0, isExpired: Bool = false, warnings: [String] = [], topics: [PointTopic] = []) {
+        package init(clusterId: String = "", history: UUID128 = UUID128.zero, name: String = "", timestamp: Int64 = 0, topicCount: Int32 = 0, remoteBytes: Int64 = 0, partitionsBehind: Int32 = 0, isExpired: Bool = false, warnings: [String] = [], topics: [PointTopic] = [], lacksRecords: Bool = false) {
             self.clusterId = clusterId
             self.history = history
             self.name = name
@@ -135,6 +136,7 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
             self.isExpired = isExpired
             self.warnings = warnings
             self.topics = topics
+            self.lacksRecords = lacksRecords
         }
 
         @_optimize(none)
@@ -149,7 +151,16 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
             self.isExpired = try readBool(frame, &at, "DescribeRestorePointsResponse.points.isExpired")
             self.warnings = try readStrings(frame, &at, flexible: true, "DescribeRestorePointsResponse.points.warnings")
             self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 22, "DescribeRestorePointsResponse.points.topics")
-            try skipTags(frame, &at, "DescribeRestorePointsResponse.points")
+            var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeRestorePointsResponse.points")
+            while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeRestorePointsResponse.points") {
+                switch tag.number {
+                case 0:
+                    self.lacksRecords = try readBool(frame, &at, "DescribeRestorePointsResponse.points.lacksRecords")
+                default:
+                    at = tag.end
+                }
+                try checkEnd(of: tag, at, "DescribeRestorePointsResponse.points")
+            }
         }
 
         @_optimize(none)
@@ -159,6 +170,9 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
             size += stringSize(self.name, flexible: true)
             size += stringsSize(self.warnings, flexible: true)
             size += arraySize(self.topics, version: version, flexible: true)
+            if self.lacksRecords {
+                size += taggedFieldSize(0, byteCount: 1)
+            }
             return size
         }
 
@@ -174,7 +188,13 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
             writeBool(self.isExpired, out, &at)
             writeStrings(self.warnings, out, &at, flexible: true)
             writeArray(self.topics, out, &at, version: version, flexible: true)
-            writeUVarint(0, out, &at)
+            var tags: UInt32 = 0
+            if self.lacksRecords { tags += 1 }
+            writeUVarint(tags, out, &at)
+            if self.lacksRecords {
+                writeTag(0, byteCount: 1, out, &at)
+                writeBool(self.lacksRecords, out, &at)
+            }
         }
     }
 

@@ -18,10 +18,11 @@ package struct RestoreClusterRequest: RequestMessage {
     package var resetsBucket: Bool = false
     package var timestamp: Int64 = -1  // 1+
     package var keepsExpired: Bool = false  // 1+
+    package var requiresRecords: Bool = false
 
     package init() {}
 
-    package init(url: String = "", history: UUID128 = UUID128.zero, validateOnly: Bool = false, originalIsGone: Bool = false, force: Bool = false, resetsBucket: Bool = false, timestamp: Int64 = -1, keepsExpired: Bool = false) {
+    package init(url: String = "", history: UUID128 = UUID128.zero, validateOnly: Bool = false, originalIsGone: Bool = false, force: Bool = false, resetsBucket: Bool = false, timestamp: Int64 = -1, keepsExpired: Bool = false, requiresRecords: Bool = false) {
         self.url = url
         self.history = history
         self.validateOnly = validateOnly
@@ -30,6 +31,7 @@ package struct RestoreClusterRequest: RequestMessage {
         self.resetsBucket = resetsBucket
         self.timestamp = timestamp
         self.keepsExpired = keepsExpired
+        self.requiresRecords = requiresRecords
     }
 
     @_optimize(none)
@@ -48,6 +50,8 @@ package struct RestoreClusterRequest: RequestMessage {
             switch tag.number {
             case 0 where version >= 1:
                 self.keepsExpired = try readBool(frame, &at, "RestoreClusterRequest.keepsExpired")
+            case 1:
+                self.requiresRecords = try readBool(frame, &at, "RestoreClusterRequest.requiresRecords")
             default:
                 at = tag.end
             }
@@ -67,6 +71,9 @@ package struct RestoreClusterRequest: RequestMessage {
         if version >= 1 && self.keepsExpired {
             size += taggedFieldSize(0, byteCount: 1)
         }
+        if self.requiresRecords {
+            size += taggedFieldSize(1, byteCount: 1)
+        }
         return size
     }
 
@@ -83,10 +90,15 @@ package struct RestoreClusterRequest: RequestMessage {
         }
         var tags: UInt32 = 0
         if version >= 1 && self.keepsExpired { tags += 1 }
+        if self.requiresRecords { tags += 1 }
         writeUVarint(tags, out, &at)
         if version >= 1 && self.keepsExpired {
             writeTag(0, byteCount: 1, out, &at)
             writeBool(self.keepsExpired, out, &at)
+        }
+        if self.requiresRecords {
+            writeTag(1, byteCount: 1, out, &at)
+            writeBool(self.requiresRecords, out, &at)
         }
     }
 }

@@ -62,7 +62,7 @@ def test_a_source_that_is_restored_under_a_new_cluster_id_is_followed_and_gets_i
     wait_restore_point(original)
     original.crash()
     source = new_cluster(1, properties(f"file://{bucket}")).start()
-    source.tool("cluster", "restore", "--from", f"file://{bucket}")
+    source.tool("cluster", "restore", "--from", f"file://{bucket}", "--allow-missing-records")
     source.write("tiered", {0: [b"after"]})
     for words in ["--once"], ["promote", "--all", "--dry-run"]:
         assert "with --restored-source" in mirror(source, standby, *words, code=1)
@@ -151,7 +151,7 @@ def test_a_topic_that_a_restore_returns_empty_is_kept_and_copied_back(pair, buck
         running.wait_for(copiedRecords=60, groups=1)
         wait_restore_point(source)
         rebuild(source)
-        source.tool("cluster", "restore", "--from", f"file://{bucket}")
+        source.tool("cluster", "restore", "--from", f"file://{bucket}", "--allow-missing-records")
         running.wait_for_error(f"topic plain (partition 0): {LOST_START}")
         assert "To copy them back" in running.errors
         source.write("plain", {0: [b"after"]})
@@ -185,7 +185,7 @@ def test_records_after_the_restore_point_outlive_their_offsets_and_are_copied_ba
         source.write(topic, {0: [b"only on the standby"] * 2})
     mirror(source, standby, "--once")
     rebuild(source)
-    source.tool("cluster", "restore", "--from", f"file://{tmp_path}/backup")
+    source.tool("cluster", "restore", "--from", f"file://{tmp_path}/backup", "--allow-missing-records")
     source.write("t", {0: [b"only on the source"]})
     assert "lost records at the end" in mirror(source, standby, "--once", "--request-timeout", 2000, code=1)
 

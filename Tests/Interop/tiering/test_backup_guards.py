@@ -148,7 +148,7 @@ def test_a_partly_uploaded_gap_keeps_a_compacted_log_offline_until_its_backup_is
     second_segment(cluster).unlink()
     cluster.start()
     eventually(lambda: "OFFLINE" in cluster.tool("cluster", "status", code=None), 30)
-    cluster.tool("topic", "restore", "t", "--as", "copy")
+    cluster.tool("topic", "restore", "t", "--as", "copy", "--allow-missing-records")
     assert cluster.values("copy") == {0: LARGE[:18]}
     cluster.tool("topic", "alter", "t", *GIVE_UP_BUCKET)
     cluster.stop()
@@ -184,7 +184,9 @@ def test_a_queue_skips_no_task_after_a_flipped_offset(start):
 
 def test_a_restore_names_a_partition_whose_uploads_never_began(start, bucket, tmp_path):
     fill(start(), BACKED_UP | {"remote.log.copy.disable": "true"}, [b"value"]).crash()
-    assert "no records of t-0" in start(at=tmp_path / "new").tool("cluster", "restore", "--from", f"file://{bucket}")
+    restored, command = start(at=tmp_path / "new"), ("cluster", "restore", "--from", f"file://{bucket}")
+    assert "Records of t would be missing" in restored.tool(*command, code=1)
+    assert "no records of t-0" in restored.tool(*command, "--allow-missing-records")
 
 
 def test_a_topic_restore_does_not_continue_after_records_that_a_cluster_restore_has_lost(start, bucket, tmp_path):
@@ -202,7 +204,7 @@ def test_a_topic_restore_does_not_continue_after_records_that_a_cluster_restore_
     start(at=tmp_path / "other").tool(*restore)
     assert lease.exists()
     restored = start(at=tmp_path / "new")
-    restored.tool("cluster", "restore", "--from", f"file://{bucket}")
+    restored.tool("cluster", "restore", "--from", f"file://{bucket}", "--allow-missing-records")
     assert "an earlier run had copied" in restored.tool(*restore, code=1)
 
 
@@ -310,6 +312,7 @@ def test_a_cluster_restore_warns_of_expired_records_and_can_keep_them(start, buc
     fill(start(), TIERED | {"retention.ms": "12000"}, [b"value"]).crash()
     restored, command = start(at=tmp_path / "new"), ("cluster", "restore", "--from", f"file://{bucket}")
     eventually(lambda: "--keep-expired" in restored.tool(*command, "--dry-run"), 30, every=1)
+    assert "Nothing was restored" in restored.tool(*command, code=1)
     assert "retention.ms is set to -1 on t" in restored.tool(*command, "--keep-expired")
     wait_restore_point(restored)
     assert restored.values("t") == {0: [b"value"]}

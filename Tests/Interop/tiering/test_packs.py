@@ -50,7 +50,7 @@ def test_packed_records_are_verified_restored_and_taken_over(start, bucket, tmp_
     cluster.crash()
 
     restored = start(at=tmp_path / "restored")
-    restored.tool("cluster", "restore", "--from", f"file://{bucket}")
+    restored.tool("cluster", "restore", "--from", f"file://{bucket}", "--allow-missing-records")
     write_round(restored, 3)
     restored.tool("cluster", "restore", "--original-is-gone", "--force")
     eventually(lambda: not contents(bucket, PACKS), 60)

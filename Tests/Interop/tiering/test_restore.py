@@ -88,7 +88,8 @@ def test_everything_returns_in_a_cluster_of_another_size(start, bucket, sizes):
     plan = json.loads(restore(restored, bucket, "--dry-run", "--json").stdout)
     assert [topic["topic"] for topic in plan["topics"] if not topic["hasRecords"]] == ["plain"]
     assert not restored.topics() and not contents(bucket, "*/leases/*")
-    assert "NO RECORDS" in restore(restored, bucket).stdout
+    assert "Records of plain would be missing" in restore(restored, bucket, code=1).stderr and not restored.topics()
+    assert "NO RECORDS" in restore(restored, bucket, "--allow-missing-records").stdout
     restored.wait_in_sync()
     restored.crash()
     restored.start().wait_in_sync()
@@ -229,7 +230,7 @@ def test_an_offline_topic_without_tiering_holds_up_no_restore_point(start, bucke
     wait_restore_point(original)
     original.crash()
     restored = start()
-    assert "plain were offline" in restore(restored, bucket).stderr
+    assert "plain were offline" in restore(restored, bucket, "--allow-missing-records").stderr
     assert restored.values("t") == {0: [b"value"]}
     assert restored.committed("g", "plain") == 1 <= offset(restored, "plain", LATEST)
 
@@ -255,5 +256,5 @@ def test_the_bucket_of_a_stored_cluster_is_verified_and_restored(start, bucket, 
         archive.extractall(bucket.parent, [member for member in archive if member.name.startswith("bucket")])
     restored = start(1, NO_EXPIRY)
     assert "no damage" in restore(restored, bucket, "--verify").stdout
-    restore(restored, bucket)
+    restore(restored, bucket, "--allow-missing-records")
     assert expected and records_of(restored, "tiered") == expected

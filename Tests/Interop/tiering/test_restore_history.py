@@ -221,7 +221,9 @@ def test_a_leaderless_partition_holds_back_only_the_partitions_with_transactions
     assert next(point["partitionsBehind"] for point in points(original) if not point["expired"]) == 0
     original.crash()
     restored = start(at=tmp_path / "new")
-    said = restored.tool("cluster", "restore", "--from", f"file://{bucket}")
+    for words in ("cluster", "restore"), ("topic", "restore", "away"):
+        assert "--allow-missing-records" in restored.tool(*words, "--from", f"file://{bucket}", code=1)
+    said = restored.tool("cluster", "restore", "--from", f"file://{bucket}", "--allow-missing-records")
     assert "away-0: they had no leader" in said and "partner-0: their transactions" in said
     assert restored.values("away") == restored.values("partner") == {0: [b"first"]}
     assert restored.values("plain") == {0: [b"later"]}

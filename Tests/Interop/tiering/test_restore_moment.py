@@ -115,7 +115,7 @@ def test_a_partial_point_keeps_purged_transactions_whole(start, bucket):
         cluster.tool("topic", "trim", name, "--before", before, "--yes")
     at = now_ms()
     eventually(lambda: points(cluster)[-1]["timestamp"] > at, 60, every=0.3)
-    restored = restore(cluster, start, bucket)
+    restored = restore(cluster, start, bucket, "--allow-missing-records")
     assert [restored.values(name) for name in names] == [{0: VALUES}] * 3
 
 
@@ -134,7 +134,7 @@ def test_a_partial_point_names_the_purged_input_which_the_complete_point_keeps(s
     complete = max(point["timestamp"] for point in points(cluster) if not point["partitionsBehind"])
     cluster.crash()
     restored, source = start(at=bucket.with_name("new")), f"--from=file://{bucket}"
-    said = restored.tool("cluster", "restore", source, code=None)
+    said = restored.tool("cluster", "restore", source, "--allow-missing-records", code=None)
     assert "Records of input were deleted" in said
     restored.tool("topic", "restore", "input", "--as=old", source, "--at", complete)
     assert restored.values("old") == {0: VALUES}

@@ -16,6 +16,8 @@ struct ClusterRestore: ParsableCommand {
             Start all brokers with tiered storage first. They read the bucket with their own endpoint and \
             credentials. After an interruption, run the command again.
 
+            If topics would return without their records, nothing is restored until you accept that.
+
             The restored cluster deletes nothing of the original, which may keep running. Once that is gone \
             permanently, --original-is-gone lets retention and deletions reach its objects.
 
@@ -44,6 +46,8 @@ struct ClusterRestore: ParsableCommand {
     var force: Bool = false
     @Flag(help: "Set retention.ms=-1 on the topics that have records past their retention.") var keepExpired:
         Bool = false
+    @Flag(help: "Restore although topics return without some or all of their records. --force implies it.")
+    var allowMissingRecords: Bool = false
     @Flag(help: "Print JSON.") var json: Bool = false
 
     private static let neverRestored: [String] = [
@@ -53,7 +57,8 @@ struct ClusterRestore: ParsableCommand {
 
     func validate() throws {
         if list || verify {
-            guard list != verify, !originalIsGone, !force, !dryRun, !keepExpired, !list || selection.at == nil
+            guard list != verify, !originalIsGone, !force, !dryRun, !keepExpired, !allowMissingRecords,
+                !list || selection.at == nil
             else {
                 throw ValidationError("--list takes only --from and --history, and --verify also --at.")
             }
@@ -62,8 +67,11 @@ struct ClusterRestore: ParsableCommand {
         guard (selection.from == nil) == originalIsGone else {
             throw ValidationError("Give either --from or --original-is-gone.")
         }
-        if originalIsGone, selection.history != nil && !force || selection.at != nil || keepExpired {
-            throw ValidationError("--history, --at and --keep-expired require --from.")
+        if originalIsGone,
+            selection.history != nil && !force || selection.at != nil || keepExpired || allowMissingRecords
+        {
+            throw ValidationError(
+                "--history, --at, --keep-expired and --allow-missing-records require --from.")
         }
     }
 
@@ -75,7 +83,7 @@ struct ClusterRestore: ParsableCommand {
         let request = RestoreClusterRequest(
             url: selection.from ?? "", history: selection.history.flatMap { UUID128($0) } ?? .zero,
             validateOnly: dryRun, originalIsGone: originalIsGone, force: force, timestamp: selection.at ?? -1,
-            keepsExpired: keepExpired)
+            keepsExpired: keepExpired, requiresRecords: !allowMissingRecords && !force)
         let response = try session.call(
             request, to: .any, versionMin: keepExpired ? 2 : selection.at == nil ? 0 : 1)
         guard response.errorCode == 0 else {

@@ -15,7 +15,8 @@ struct TopicRestoreCommand: ParsableCommand {
             offsets. It is read-only until that is done. After an interruption, run the command again. Without \
             --at, it uses the last point that has records of the topic.
 
-            Groups and queues get their positions back, even while they run. Their consumers see the topic only then.
+            Groups and queues get their positions back, even while they run. Their consumers see the topic only then. \
+            The command exits with 1 if it cannot restore a position.
 
             The topic's retention applies again afterwards. Raise it with --config to keep old records.
 
@@ -40,6 +41,8 @@ struct TopicRestoreCommand: ParsableCommand {
             "Use an expired point or one past the topic's retention, and skip the segments that are missing or corrupt."
     ) var force: Bool =
         false
+    @Flag(help: "Restore although the point lacks some of the topic's records. --force implies it.")
+    var allowMissingRecords: Bool = false
     @Flag(help: "Neither restore nor compare the schemas of its records.") var noSchemas: Bool = false
     @Flag(
         inversion: .prefixedNo,
@@ -63,8 +66,8 @@ struct TopicRestoreCommand: ParsableCommand {
             try TopicRestore(of: name, as: target, at: selection.at, from: selection.points(session))
         }
         (restore.isForced, restore.configs) = (force, config.map { ($0.name, $0.value) })
-        let (point, partitions) = (restore.point, restore.source.partitions)
-        let total = partitions.reduce(0) { $0 + $1.remoteBytes }
+        let point = restore.point
+        let total = restore.source.partitions.reduce(0) { $0 + $1.remoteBytes }
         var warnings =
             try point.warnings
             + explainingBackupErrors(needs: needs) {
@@ -72,6 +75,13 @@ struct TopicRestoreCommand: ParsableCommand {
                     + (positions ?? (target == name) ? restore.includePositions() : [])
             }
         for warning in warnings { complain("warning: \(warning)") }
+        if point.lacksRecords, !allowMissingRecords, !force {
+            let problem: String =
+                "the point lacks records of \(name); choose another with --at, or accept that with --allow-missing-records"
+            guard dryRun else { throw Failure.failed("nothing was restored, because \(problem)") }
+            warnings.append(problem)
+            complain("warning: \(problem)")
+        }
         var skipped: [String] = []
         var refusals: [(id: String, reason: String)] = []
         if !dryRun {
@@ -95,6 +105,19 @@ struct TopicRestoreCommand: ParsableCommand {
             complain("warning: \(warning)")
         }
         let refused: Set<ExactText> = Set(refusals.map(\.id.exact))
+        report(restore, as: target, without: refused, warnings: warnings, skipped: skipped)
+        guard refused.isEmpty else {
+            throw Failure.failed(
+                "the records are back, but not the positions of \(count(refused.count, "group")); set those before the consumers continue"
+            )
+        }
+    }
+
+    private func report(
+        _ restore: TopicRestore, as target: String, without refused: Set<ExactText>, warnings: [String],
+        skipped: [String]
+    ) {
+        let (point, partitions) = (restore.point, restore.source.partitions)
         let groups: [String] = restore.groups.filter { !refused.contains($0.exact) }
         let queues: [String] = restore.queues.filter { !refused.contains($0.exact) }
         guard json else {

@@ -48,7 +48,8 @@ struct DescribeRestorePointsHandler: AnyBrokerHandler {
             clusterId: entry.clusterID, history: entry.history, name: entry.name,
             timestamp: entry.time.milliseconds, topicCount: Int32(entry.topicCount),
             remoteBytes: entry.remoteBytes, partitionsBehind: Int32(entry.partitionsBehind),
-            isExpired: entry.isExpired, warnings: entry.warnings, topics: entry.topics.map(describe))
+            isExpired: entry.isExpired, warnings: entry.warnings, topics: entry.topics.map(describe),
+            lacksRecords: entry.lacksRecords)
     }
 
     private static func describe(_ stored: PointCatalogue.Topic) -> Response.PointTopic {

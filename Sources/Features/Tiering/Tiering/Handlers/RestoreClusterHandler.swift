@@ -44,7 +44,7 @@ struct RestoreClusterHandler: APIHandler {
                     history: request.history == .zero ? nil : request.history,
                     at: request.timestamp < 0 ? nil : Timestamp(milliseconds: request.timestamp),
                     isDryRun: request.validateOnly, acceptsDamage: request.force,
-                    keepsExpired: request.keepsExpired)
+                    keepsExpired: request.keepsExpired, requiresRecords: request.requiresRecords)
         } catch {
             respond(.failure(error))
         }

@@ -15,6 +15,7 @@ import Znodes
 package final class ClusterRestore {
     /// How many earlier points are searched for what a damaged one lacks.
     private static let fallbacksMax: Int = 3
+    private static let namesMax: Int = 20
 
     private unowned let loop: ControlEnvironment
     private unowned let controller: ControllerClient
@@ -24,6 +25,7 @@ package final class ClusterRestore {
     private var isDryRun: Bool = false
     private var acceptsDamage: Bool = false
     private var keepsExpired: Bool = false
+    private var requiresRecords: Bool = false
     private var warnings: [String] = []
 
     package init(
@@ -47,9 +49,12 @@ package final class ClusterRestore {
     /// - Parameters:
     ///   - history: nil if the location has only one.
     ///   - time: nil for the newest point.
+    ///   - requiresRecords: nothing changes if the plan has `incompleteTopics`.
     package func restore(
-        history: UUID128?, at time: Timestamp?, isDryRun: Bool, acceptsDamage: Bool, keepsExpired: Bool
+        history: UUID128?, at time: Timestamp?, isDryRun: Bool, acceptsDamage: Bool, keepsExpired: Bool,
+        requiresRecords: Bool
     ) {
+        self.requiresRecords = requiresRecords
         self.keepsExpired = keepsExpired
         (self.time, self.isDryRun, self.acceptsDamage) = (time, isDryRun, acceptsDamage)
         finder.skipsCorruptPoints = acceptsDamage || time != nil
@@ -205,11 +210,25 @@ package final class ClusterRestore {
                 case .failure(let error): fail(.invalidRequest, "The znodes cannot be restored: \(error)")
                 case .success(var plan):
                     plan.warnings += Set(finder.warnings).sorted() + warnings
+                    if requiresRecords, !plan.incompleteTopics.isEmpty {
+                        let problem: String = Self.problem(ofIncomplete: plan.incompleteTopics)
+                        guard isDryRun else {
+                            return fail(.policyViolation, "Nothing was restored. " + problem)
+                        }
+                        plan.warnings.append(problem)
+                    }
                     isDryRun ? completion(.success(plan)) : apply(plan)
                 }
             }
         }
         loop.post(.quorum(ZnodeAccess.copyZnodes(callback)))
+    }
+
+    private static func problem(ofIncomplete topics: [String]) -> String {
+        let more: String = topics.count > namesMax ? " and \(topics.count - namesMax) more topics" : ""
+        return
+            "Records of \(topics.prefix(namesMax).joined(separator: ", "))\(more) would be missing: they were not backed up, their upload was unfinished, or they are past their retention. "
+            + "--dry-run has the details. Choose another point with --at, keep expired records with --keep-expired, or accept the loss with --allow-missing-records."
     }
 
     private func apply(_ plan: RestorePlan) {

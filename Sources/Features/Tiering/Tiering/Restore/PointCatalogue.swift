@@ -28,6 +28,8 @@ package struct PointCatalogue {
         package let isExpired: Bool
         package fileprivate(set) var warnings: [String] = []
         package fileprivate(set) var topics: [Topic] = []
+        /// The one topic that was requested had more records at that time. The warnings say which.
+        package fileprivate(set) var lacksRecords: Bool = false
     }
 
     private unowned let loop: ControlEnvironment
@@ -164,7 +166,10 @@ package struct PointCatalogue {
         finder.isExpired(stored) { isExpired in
             var entry = Entry(stored, isExpired: isExpired)
             entry.warnings = finder.warnings + stored.warnings(about: name == nil ? nil : topics[0].id)
-            if name != nil { entry.warnings += stored.gaps(in: topics[0]) }
+            if name != nil {
+                entry.warnings += stored.gaps(in: topics[0])
+                entry.lacksRecords = stored.lacksRecords(of: topics[0])
+            }
             if let warning { entry.warnings.append(warning) }
             entry.topics = topics.map { topic in
                 var configs = image.config(.topic(topic.name))

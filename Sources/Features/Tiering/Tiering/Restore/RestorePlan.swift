@@ -25,6 +25,8 @@ package struct RestorePlan {
     package private(set) var topics: [Topic] = []
     package private(set) var counts: (users: Int, acls: Int, quotas: Int, znodes: Int) = (0, 0, 0, 0)
     package internal(set) var warnings: [String] = []
+    /// The topics that return without some or all of their records, or that retention empties at once.
+    private(set) var incompleteTopics: [String] = []
     /// The first reserves the cluster. The last has the ACLs, which could otherwise keep an operator from resuming.
     private(set) var steps: [[MetadataRecord]] = [[]]
     private(set) var znodeSteps: [ImportStep] = []
@@ -95,6 +97,9 @@ package struct RestorePlan {
         }
         // Coordinators drop the positions in topics that do not exist yet.
         let all = image.topicsByName.filter { $0.name != TopicName.transactionState }
+        let emptied: Set<String> =
+            keepsExpired ? [] : Set(stored.topicsWithExpiredRecords(at: now, all: true))
+        incompleteTopics = all.filter { emptied.contains($0.name) || stored.lacksRecords(of: $0) }.map(\.name)
         // Those with expired records go first, so that they show that choice after an interruption.
         let first = all.filter { expiredNames.contains($0.name) }
         let others = all.filter { !$0.isInternal && !expiredNames.contains($0.name) }

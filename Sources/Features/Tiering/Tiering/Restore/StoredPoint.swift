@@ -31,16 +31,30 @@ struct StoredPoint {
         point.defaults.filter { target.topic("", $0).value != $1 }
     }
 
-    /// The topics from which `retention.ms` would delete a segment at once.
-    func topicsWithExpiredRecords(at now: Timestamp) -> [String] {
+    /// The topics from which `retention.ms` would delete a segment at once, or all of them.
+    func topicsWithExpiredRecords(at now: Timestamp, all: Bool = false) -> [String] {
         image.topicsByName.filter { topic in
             let retentionMs = TopicPolicy.retentionMs { value(of: $0, in: topic) }
             guard let retentionMs, !topic.isInternal else { return false }
-            return (0..<topic.partitionCount).contains {
-                let manifest = image.remote[TopicIDPartition(topic: topic.id, partition: $0)]?.manifest
-                return manifest?.firstTime ?? .max < now.milliseconds - retentionMs
-            }
+            let manifests: [RemoteLogState.Manifest] = logs(of: topic).compactMap(\.manifest)
+            let time: Int64? = all ? manifests.map(\.newestTime).max() : manifests.map(\.firstTime).min()
+            return time ?? .max < now.milliseconds - retentionMs
         }.map(\.name)
+    }
+
+    /// Whether the topic had records at the point's time that the point does not have.
+    func lacksRecords(of topic: TopicState) -> Bool {
+        guard image.isTiered(topic.name) else { return logs(of: topic).contains { $0.requiredEnd > 0 } }
+        return !gaps(in: topic).isEmpty
+            || (0..<topic.partitionCount).contains {
+                point.behind[TopicIDPartition(topic: topic.id, partition: $0)] != nil
+            }
+    }
+
+    private func logs(of topic: TopicState) -> [RemoteLogState] {
+        (0..<topic.partitionCount).compactMap {
+            image.remote[TopicIDPartition(topic: topic.id, partition: $0)]
+        }
     }
 
     /// Those whose first segment `retention.bytes` deletes at once.
