@@ -160,6 +160,7 @@ package struct OptionSetting {
                 options.tiering.lastingFault = $0
             }
         }
+        all["backsUpByDefault"] = plain(\.store.backsUpByDefault)
         all["trial"] = plain(\.tiering.hasTrial)
         all["refusesDeletes"] = plain(\.tiering.refusesDeletes)
         all["restore"] = setter(\.tiering.restore, parse: TieringOptions.Restore.init)

@@ -86,5 +86,5 @@ package struct ObjectError: Error, Equatable, Sendable, CustomStringConvertible 
 
 extension ObjectError {
     package static let noStore: ObjectError = ObjectError(
-        .refused, "this broker needs remote.log.storage.system.enable=true and remote.storage.url")
+        .refused, "this broker needs remote.storage.url, without remote.log.storage.system.enable=false")
 }

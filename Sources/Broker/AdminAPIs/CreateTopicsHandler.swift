@@ -98,8 +98,8 @@ final class CreateTopicsHandler: APIHandler {
             // The controller may have applied the default for tiering.
             for (name, value) in loop.image.config(.topic(topic.name)) { overrides[name] = value }
             for config in asked[topic.name.exact]?.configs ?? [] { overrides[config.name] = config.value }
-            result.configs = configs(
-                overrides, inSyncMin: loop.image.defaultInSyncMin(replicas: Int(topic.replicationFactor)))
+            let inSyncMin = loop.image.defaultInSyncMin(replicas: Int(topic.replicationFactor))
+            result.configs = configs(overrides, of: topic.name, inSyncMin: inSyncMin)
             return result
         }
         return response

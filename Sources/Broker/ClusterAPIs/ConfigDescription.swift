@@ -114,7 +114,7 @@ final class ConfigDescription {
             guard view.image.topicIDs[name] != nil else {
                 throw MetadataError(.unknownTopicOrPartition, "")  // Kafka has no words for it.
             }
-            return topics(view.image.config(.topic(name)), inSyncMin: view.image.defaultInSyncMin(ofTopic: name))
+            return topics(view.image.config(.topic(name)), of: name, inSyncMin: view.image.defaultInSyncMin(ofTopic: name))
         case .broker:
             if name.isEmpty { return configs.dynamicDefaults().map(ofBroker) }
             try checkBroker(name, orEmpty: true)

@@ -42,15 +42,18 @@ package final class TopicConfigs: Sendable, SettingSource {
 
     /// - Parameter image: may be later than the one the defaults are from, as long as those have not changed.
     package func config(of topic: String, in image: ClusterImage) -> TopicConfig {
-        guard let own = image.configs[.topic(topic)] else { return plain }
+        let isDefaultBackup = hasRemoteStorage && image.isBackedUpByDefault(topic)
+        guard let own = image.configs[.topic(topic)] ?? (isDefaultBackup ? .init() : nil) else { return plain }
         let settings = defaults.overridden(by: own)
         var config = TopicConfig(settings, common: common)
         for resolve in resolvers { resolve(&config, topic, image) }
         if hasRemoteStorage, image.isTiered(topic) {
             config.log.tiering = LogConfig.Tiering(
-                localRetentionMs: settings.localRetentionMs, localRetentionBytes: settings.localRetentionBytes, 
+                localRetentionMs: isDefaultBackup ? -2 : settings.localRetentionMs,
+                localRetentionBytes: isDefaultBackup ? -2 : settings.localRetentionBytes,
                 uploads: !settings.isRemoteCopyDisabled || settings.cleanupCompact)
             config.log.tiering?.downloads = settings.downloadsRemoteRecords
+            config.log.tiering?.isDefaultBackup = isDefaultBackup
         }
         return config
     }

@@ -14,8 +14,8 @@ enum BackupFinding {
                 code: "topics_without_backup",
                 message: "Restore points do not cover \(count) \(count == 1 ? "topic" : "topics")\(names).",
                 remedy:
-                    "Run 'needletail config set --cluster log.remote.storage.enable=true', or set remote.storage.enable=true "
-                    + "on each topic. A topic with remote.storage.enable=false or remote.log.copy.disable=true stays out until you change that."
+                    "To back them up, remove remote.storage.enable=false and remote.log.copy.disable=true from the topics, and log.remote.storage.enable=false "
+                    + "from the cluster. After an upgrade, run 'needletail cluster upgrade --finalize'. The next restore point then covers them."
             )
         ]
     }

@@ -185,8 +185,20 @@ extension Controller {
         try check(values, changed: changed, of: resource)
         if resource.kind == .topic { try MirrorConfig.checkChange(from: old, to: values, in: draft.image) }
         let isDemoted = resource.kind == .topic && changed.contains(MirrorConfig.demotion)
-        let elections = isDemoted ? try MirrorDemotion.elections(for: values[MirrorConfig.demotion], of: resource.name, in: draft.image) : []
-        for record in try catalogues.check(proposal) { draft.add(record) }
+        var consequences = try catalogues.check(proposal)
+        if resource.kind == .topic, let id = draft.image.topicIDs[resource.name],
+            let record = DefaultBackups(proposal.configs).record(for: id, named: resource.name, with: values)
+        {
+            consequences.append(record)
+        }
+        var elections: [MetadataRecord] = []
+        if isDemoted {
+            // A default backup ends first.
+            var image = draft.image
+            for record in consequences { image.apply(record) }
+            elections = try MirrorDemotion.elections(for: values[MirrorConfig.demotion], of: resource.name, in: image)
+        }
+        for record in consequences { draft.add(record) }
         // For a mirror that an earlier release created.
         if resource.kind == .topic, changed.contains(MirrorConfig.source), let jump = MirrorConfig.producerIDJump(in: draft.image) {
             draft.add(jump)

@@ -42,7 +42,9 @@ extension Controller {
         if Canary.forgetsTopics.isChosen, image.lastOffset.value % 3 == 0 {
             return MetadataDecision(reply: .topicsCreated(results))
         }
-        return MetadataDecision(records: draft.records, reply: .topicsCreated(results))
+        let backups = DefaultBackups(effective(draft.image)).records(
+            for: results.compactMap { draft.image.topic($0.id) }, after: draft.recordCount)
+        return MetadataDecision(records: draft.records + backups, reply: .topicsCreated(results))
     }
 
     /// Whether topics may be created this way (`auto.create.topics.enable`) is for the one who asks to know.

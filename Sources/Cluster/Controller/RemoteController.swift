@@ -61,7 +61,18 @@ struct RemoteController {
             let isCurrent = try log(key, ledIn: epoch).manifest?.name == manifest
             return isCurrent && image.remote.reupload(of: key) != nil ? [.remote(.reupload(key, nil))] : []
         case .reportLoss(let key): return image.topics[key.topic] == nil ? [] : image.lossRecords(for: [key])
-        case .beginPoint(let nonce): begin(&schedule, nonce: nonce, at: now)
+        case .restartBackup(let key, let epoch, let manifest):
+            let old = try log(key, ledIn: epoch)
+            guard old.manifest?.name == manifest, image.remote.isBackedUpByDefault(key.topic),
+                image.remote.reupload(of: key) == nil
+            else { return [] }
+            return [.remote(.log(key, old.withoutManifest))]
+        case .beginPoint(let nonce):
+            guard schedule.phase == nil, schedule.restoring == nil, !schedule.isForked else { return [] }
+            // A point fails if its topics change meanwhile, so the writer's next attempt begins it.
+            let backups = DefaultBackups(controller.configs).records(for: image.topicsByName)
+            guard backups.isEmpty else { return backups }
+            begin(&schedule, nonce: nonce, at: now)
         case .completePhase(let id, let phase, let broker, let part):
             guard schedule.attempt?.id == id, schedule.phase == phase, phase != .writing,
                 schedule.pending.contains(broker)
@@ -212,7 +223,6 @@ struct RemoteController {
 
     @_optimize(none)
     private func begin(_ schedule: inout RestoreSchedule, nonce: UInt64, at now: Timestamp) {
-        guard schedule.phase == nil, schedule.restoring == nil, !schedule.isForked else { return }
         schedule.attempt = RestoreSchedule.Point(
             id: image.lastOffset.value + 1, nonce: nonce, time: now,
             deletions: schedule.deletions)

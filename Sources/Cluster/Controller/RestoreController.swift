@@ -53,6 +53,8 @@ struct RestoreController {
         case .remote(.log(let key, _)):
             guard image.partitions[key] == nil else { return }
             guard image.topics[key.topic] != nil else { throw interrupted }
+        case .remote(.defaultBackup(let id, _)):
+            guard image.topics[id] != nil else { throw interrupted }
         case .remote(.source(let source)):
             // Two restores at once must not mix their points.
             guard image.remote.source(source.history)?.point ?? source.point == source.point else {

@@ -4,7 +4,7 @@ import HashTreeCollections
 import Metadata
 import Vocabulary
 
-/// Applies `log.remote.storage.enable`.
+/// Applies `log.remote.storage.enable=true`. `DefaultBackups` applies if it is not set.
 ///
 /// Unlike other defaults, it is stored on each topic. Turning tiering off deletes remote records, so it must not follow
 /// from a change of the default, or from a broker whose file has another value.
@@ -15,7 +15,7 @@ struct TieringDefault {
 
     /// Nil unless the default is on.
     init?(_ configs: EffectiveConfigs) {
-        guard configs[NodeProperties.tiersByDefault], configs.hasRemoteStorage else { return nil }
+        guard configs[NodeProperties.tiersByDefault] == true, configs.hasRemoteStorage else { return nil }
         self.configs = configs
     }
 
@@ -38,10 +38,15 @@ struct TieringDefault {
     }
 
     var recordsForExistingTopics: [MetadataRecord] {
-        configs.image.topicsByName.compactMap { topic in
-            validConfig(for: topic.name, with: configs.image.config(.topic(topic.name))).map {
-                .configSet(.topic(topic.name), name: $0.name, value: $0.value)
+        let image: ClusterImage = configs.image
+        return image.topicsByName.flatMap { topic -> [MetadataRecord] in
+            guard let config = validConfig(for: topic.name, with: image.config(.topic(topic.name))) else {
+                return []
             }
+            let record: MetadataRecord = .configSet(
+                .topic(topic.name), name: config.name, value: config.value)
+            guard image.remote.isBackedUpByDefault(topic.id) else { return [record] }
+            return [record, .remote(.defaultBackup(topic.id, isOn: false))]
         }
     }
 }

@@ -49,13 +49,14 @@ package enum NodeProperties {
         "delegation.token.expiry.check.interval.ms", 3_600_000, in: .atLeast(1), as: .long,
         "Interval between checks for expired delegation tokens.")
     package static let remoteStorageEnable: Setting<Bool> = .init(
-        "remote.log.storage.system.enable", false, "Enable tiered storage and restore points.")
+        "remote.log.storage.system.enable", false,
+        "Enable backups and tiered storage. If it is not set, remote.storage.url alone enables them.")
     package static let remoteStorageURL: Setting<String?> = .init(
         "remote.storage.url", nil,
         "The object store: s3://bucket/prefix, or file:///path if all brokers share it. Needletail only.")
-    package static let tiersByDefault: Setting<Bool> = .init(
-        "log.remote.storage.enable", false, reach: .clusterWide,
-        "Set remote.storage.enable=true on topics that have no value for it: on new topics, and on existing ones when this is set for the cluster. Needletail only."
+    package static let tiersByDefault: Setting<Bool?> = .init(
+        "log.remote.storage.enable", nil, reach: .clusterWide,
+        "For topics without remote.storage.enable. Unset: they are backed up. false: no further ones are. true: new ones get remote.storage.enable=true, and existing ones too when this is set for the cluster. Needletail only."
     )
 
     package static let all: [ConfigDefinition] = .init(settings: applied, withoutEffect: ignored)

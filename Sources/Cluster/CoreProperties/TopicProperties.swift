@@ -123,7 +123,7 @@ package enum TopicProperties {
     )
     package static let remoteStorageEnable: Setting<Bool> = .init(
         "remote.storage.enable", false, of: .topic,
-        "Upload records to tiered storage. A compacted topic is backed up, and stays complete on local disks."
+        "true: upload the records, and apply the local retention unless the topic is compacted. false: no backup. If it is not set, a cluster with a bucket backs the topic up, and keeps it complete on local disks."
     )
     package static let remoteLogCopyDisable: Setting<Bool> = .init(
         "remote.log.copy.disable", false, of: .topic,

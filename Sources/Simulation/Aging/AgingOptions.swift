@@ -26,8 +26,7 @@ extension SimulationOptions {
         properties = [
             "min.insync.replicas": "2", "offsets.topic.num.partitions": "2",
             "transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
-            "group.initial.rebalance.delay.ms": "0", "remote.log.storage.system.enable": "true",
-            "remote.storage.url": store.url,
+            "group.initial.rebalance.delay.ms": "0", "remote.storage.url": store.url,
         ]
         properties["log.idle.close.min.replicas"] = kept.2
     }

@@ -34,7 +34,7 @@ final class AgingScenario {
         var growth = GrowthChecker(cluster: cluster)
         for day in 1...options.days where world.failure == nil {
             jobs.runGroups(day: day)
-            create("scratch-\(day)", [("remote.storage.enable", "true")])
+            create("scratch-\(day)", [])
             writeTwice(to: "scratch-\(day)")
             for step in 0..<AgingOptions.dayMs / AgingOptions.stepMs where world.failure == nil {
                 jobs.runProducer()

@@ -16,6 +16,8 @@ struct StoreOptions: Sendable {
     }
 
     var isEnabled: Bool = false
+    /// The URL alone enables the bucket, which then backs up every topic. Otherwise topics opt in.
+    var backsUpByDefault: Bool = false
     var url: String = "s3://bucket/original"
     var faults: [Fault] = []
     var latencyMs: Int64 = 5
@@ -48,8 +50,7 @@ struct StoreOptions: Sendable {
 
     var brokerProperties: [String: String] {
         guard isEnabled else { return [:] }
-        return [
-            "remote.log.storage.system.enable": "true",
+        var properties: [String: String] = [
             "remote.storage.url": url,
             "remote.storage.cache.bytes": "\(1 << 20)",
             "remote.storage.upload.interval.ms": "\(uploadIntervalMs)",
@@ -61,5 +62,10 @@ struct StoreOptions: Sendable {
             "log.roll.ms": "2000",
             "log.cleaner.min.cleanable.ratio": "0.1",
         ]
+        if !backsUpByDefault {
+            properties["remote.log.storage.system.enable"] = "true"
+            properties["log.remote.storage.enable"] = "false"
+        }
+        return properties
     }
 }

@@ -43,6 +43,7 @@ final class BackupPhases {
         case .none:
             if options.losesObject { phase(.lostObject, incidents.loseObject) }
             phase(.emptyBucket) { cleanup.run(refusesDeletes: options.refusesDeletes) }
+            if steps.simulation.store.backsUpByDefault { return }
             phase(.tieringDefault, BackupCommands(cluster: cluster).coverTopicsByDefault)
         case .clone: phase(.clone, incidents.clone)
         case .drill, .disaster: phase(options.restore == .drill ? .drill : .disaster, restore)

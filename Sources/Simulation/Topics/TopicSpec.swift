@@ -22,6 +22,8 @@ package struct TopicSpec: Sendable {
     var isRecreated: Bool = false
     /// At first. The operator may switch that.
     var isTiered: Bool = false
+    /// It has no `remote.storage.enable`, and relies on `StoreOptions.backsUpByDefault`.
+    private var isTieredByDefault: Bool = false
     var switchesTiering: Bool = false
     /// Nil: the replicas keep everything, and the bucket is only a backup.
     var localRetentionMs: Int64?
@@ -65,6 +67,7 @@ package struct TopicSpec: Sendable {
             "cached": { $0.localRetentionMs = longLocalRetentionMs }, "queue": { $0.isQueue = true },
             "validated": { $0.isValidated = true }, "uncompacted": { $0.delaysCompaction = true },
             "unrolled": { $0.segmentMs = 60_000 },
+            "backed-up": { ($0.isTiered, $0.isTieredByDefault) = (true, true) },
         ]
     }
 
@@ -118,7 +121,7 @@ package struct TopicSpec: Sendable {
                 ("max.compaction.lag.ms", "\(hasCompactionDeadline ? 3000 : Int64.max)"),
             ]
         }
-        if isTiered { configs.append(("remote.storage.enable", "true")) }
+        if isTiered, !isTieredByDefault { configs.append(("remote.storage.enable", "true")) }
         if isTiered || switchesTiering, let localRetentionMs {
             let limit = retentionMs < 0 ? localRetentionMs : min(localRetentionMs, retentionMs, 2000)
             configs.append(("local.retention.ms", "\(limit)"))

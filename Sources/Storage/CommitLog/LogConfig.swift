@@ -49,6 +49,8 @@ package struct LogConfig: Equatable, Sendable {
         package let uploads: Bool
         /// `remote.storage.download`.
         package var downloads = false
+        /// The topic has no `remote.storage.enable`, so the bucket is only its backup, and no record is evicted.
+        package var isDefaultBackup = false
 
         /// A negative retention is no limit beyond the total one.
         package init(localRetentionMs: Int64, localRetentionBytes: Int64, uploads: Bool) {

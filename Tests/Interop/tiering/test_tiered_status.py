@@ -30,7 +30,7 @@ def start(new_cluster, tmp_path):
 
     def start(brokers=1, properties=None):
         store = {
-            "remote.log.storage.system.enable": "true",
+            "log.remote.storage.enable": "false",
             "remote.storage.url": (tmp_path / "bucket").as_uri(),
             "remote.storage.upload.interval.ms": 1000,
             "remote.log.manager.task.interval.ms": 100,

@@ -130,8 +130,9 @@ package struct PartitionTier {
             // Only a local retention takes a timestamp in the future for expired.
             let latestTime = log.config.evictsUploadedRecords ? latestTime : Timestamp(milliseconds: .max / 2)
             let end = try log.evictionEnd(now: time, latestTime: latestTime, upTo: limit)
+            let keepsAll = state.holdsEviction || log.config.tiering?.isDefaultBackup == true
             return (
-                state.holdsEviction ? deleted : max(deleted, end),
+                keepsAll ? deleted : max(deleted, end),
                 try log.evictionEnd(now: time, latestTime: latestTime, upTo: highWatermark)
             )
         }
@@ -180,6 +181,9 @@ package struct PartitionTier {
             return max(0, max(reader?.startOffset ?? 0, leaderStart) - start)
         }
     }
+
+    /// Whether the local log lacks records of the partition.
+    package var needsRemoteRecords: Bool { evictedCount != 0 }
 
     /// Blocks.
     package func lacksSegmentFile() throws(Partition.Failure) -> Bool {

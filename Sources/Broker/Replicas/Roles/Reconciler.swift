@@ -75,6 +75,7 @@ package final class Reconciler: LoopService {
             endRun()
             switch record {
             case .partitionCreated(let key, _): topics.markChanged(key.topic)
+            case .remote(.defaultBackup(let id, _)): topics.markChanged(id)
             case .topicCreated(let id, let name, _):
                 topics.markChanged(id)
                 loop.log(.info, "Created a topic.", [("topic", name), ("topic.id", id.description)])

@@ -32,11 +32,13 @@ package enum RemoteCommand: Sendable {
     case finishReupload(TopicIDPartition, LeaderEpoch, manifest: ObjectName?)
     /// A sole replica continues without a segment file. See `LogGeneration`.
     case reportLoss(TopicIDPartition)
+    /// A leader has all the records of that manifest, and uploads them again because `cleanup.policy` has changed.
+    case restartBackup(TopicIDPartition, LeaderEpoch, manifest: ObjectName)
 
     private enum Kind: UInt64 {
         case commit = 1, trim, beginPoint, completePhase, failPoint, finishPoint, collected, restore,
             ownSources, markStore, resetStore, finishPartialPoint, reportStart, electHolder, finishReupload,
-            expire, commitPack
+            expire, commitPack, restartBackup
     }
 
     @_optimize(none)
@@ -65,6 +67,11 @@ package enum RemoteCommand: Sendable {
             out.put(zigzag: series)
             out.put(zigzag: offset)
             out.put(uploads) { $1.encode(to: &$0) }
+        case .restartBackup(let key, let epoch, let manifest):
+            out.put(type: Kind.restartBackup)
+            key.encode(to: &out)
+            out.put(zigzag: epoch.value)
+            manifest.encode(to: &out)
         case .beginPoint(let nonce):
             out.put(type: Kind.beginPoint)
             out.put(nonce)
@@ -134,6 +141,10 @@ package enum RemoteCommand: Sendable {
         case .commitPack:
             self = try .commitPack(
                 series: input.zigzag64(), offset: input.zigzag64(), input.array(PackedUpload.init(from:)))
+        case .restartBackup:
+            self = try .restartBackup(
+                TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()),
+                manifest: ObjectName(from: &input))
         case .beginPoint: self = .beginPoint(nonce: try input.integer(UInt64.self))
         case .completePhase:
             self = try .completePhase(

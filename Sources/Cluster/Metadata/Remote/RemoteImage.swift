@@ -11,13 +11,16 @@ package final class RemoteImage: Equatable, Sendable {
     package let erasedPacks: [Int64: Int64]
     /// How often a topic has lost remote records or segment files. See `LogGeneration`.
     package let lossCounts: [TopicID: Int64]
+    private let defaultBackups: TreeSet<TopicID>
 
     init(
         logs: TreeDictionary<TopicIDPartition, RemoteLogState> = .init(),
         reuploads: TreeDictionary<TopicIDPartition, Reupload> = .init(),
         schedule: RestoreSchedule = RestoreSchedule(), sources: [RemoteSource] = [],
-        erasedPacks: [Int64: Int64] = [:], lossCounts: [TopicID: Int64] = [:]
+        erasedPacks: [Int64: Int64] = [:], lossCounts: [TopicID: Int64] = [:],
+        defaultBackups: TreeSet<TopicID> = .init()
     ) {
+        self.defaultBackups = defaultBackups
         (self.erasedPacks, self.lossCounts) = (erasedPacks, lossCounts)
         (self.logs, self.reuploads, self.schedule, self.sources) = (logs, reuploads, schedule, sources)
     }
@@ -26,11 +29,16 @@ package final class RemoteImage: Equatable, Sendable {
     package static func == (a: RemoteImage, b: RemoteImage) -> Bool {
         a.logs == b.logs && a.reuploads == b.reuploads && a.schedule == b.schedule && a.sources == b.sources
             && a.erasedPacks == b.erasedPacks && a.lossCounts == b.lossCounts
+            && a.defaultBackups == b.defaultBackups
     }
 
     package subscript(key: TopicIDPartition) -> RemoteLogState? { logs.isEmpty ? nil : logs[key] }
 
     package var hasLogs: Bool { !logs.isEmpty }
+
+    /// The topic has no `remote.storage.enable`, and is uploaded all the same. The controller records that, because it
+    /// depends on configuration files, and all brokers and restore points must agree.
+    package func isBackedUpByDefault(_ topic: TopicID) -> Bool { defaultBackups.contains(topic) }
 
     package func source(_ history: UUID128) -> RemoteSource? { sources.first { $0.history == history } }
 
@@ -53,6 +61,7 @@ package final class RemoteImage: Equatable, Sendable {
             logs.keys.sorted().map { .log($0, logs[$0]) } + sources.map { .source($0) }
         records += reuploadingPartitions.map { .reupload($0, reuploads[$0]) }
         records += lossCounts.sorted { $0.key < $1.key }.map { .losses($0, count: $1) }
+        records += defaultBackups.sorted().map { .defaultBackup($0, isOn: true) }
         if schedule != RestoreSchedule() { records.append(.schedule(schedule)) }
         records += erasedPacks.sorted { $0.key < $1.key }.map {
             .erasedPacks(PackRange(series: $0, last: $1))
@@ -62,8 +71,10 @@ package final class RemoteImage: Equatable, Sendable {
 
     func applying(_ record: RemoteRecord) -> RemoteImage {
         var (logs, reuploads, schedule, sources) = (logs, reuploads, schedule, sources)
-        var (erased, losses) = (erasedPacks, lossCounts)
+        var (erased, losses, backups) = (erasedPacks, lossCounts, defaultBackups)
         switch record {
+        case .defaultBackup(let topic, let isOn):
+            if isOn { backups.insert(topic) } else { backups.remove(topic) }
         case .losses(let topic, let count): losses[topic] = count
         case .erasedPacks(let range): erased.add(range)
         case .log(let key, let state):
@@ -83,11 +94,11 @@ package final class RemoteImage: Equatable, Sendable {
         }
         return RemoteImage(
             logs: logs, reuploads: reuploads, schedule: schedule, sources: sources, erasedPacks: erased,
-            lossCounts: losses)
+            lossCounts: losses, defaultBackups: backups)
     }
 
     func removing(_ topic: TopicState) -> RemoteImage {
-        if logs.isEmpty, schedule == RestoreSchedule() { return self }
+        if logs.isEmpty, defaultBackups.isEmpty, schedule == RestoreSchedule() { return self }
         var (logs, reuploads, schedule, erased) = (logs, reuploads, schedule, erasedPacks)
         for index in 0...topic.partitionCount {
             let key = TopicIDPartition(topic: topic.id, partition: index)
@@ -96,10 +107,12 @@ package final class RemoteImage: Equatable, Sendable {
         }
         var losses: [TopicID: Int64] = lossCounts
         losses[topic.id] = nil
+        var backups: TreeSet<TopicID> = defaultBackups
+        backups.remove(topic.id)
         schedule.deletions += 1
         return RemoteImage(
             logs: logs, reuploads: reuploads, schedule: schedule, sources: sources, erasedPacks: erased,
-            lossCounts: losses)
+            lossCounts: losses, defaultBackups: backups)
     }
 
     /// Fails the attempt in progress if the record invalidates its offsets, or removes a broker that it needs.

@@ -27,9 +27,11 @@ package enum RemoteRecord: Hashable, Sendable {
     case erasedPacks(PackRange)
     /// See `RemoteImage.lossCounts`.
     case losses(TopicID, count: Int64)
+    /// See `RemoteImage.isBackedUpByDefault`.
+    case defaultBackup(TopicID, isOn: Bool)
 
     private enum Kind: UInt64 {
-        case log = 1, schedule, source, scheduleWithPartial, reupload, erasedPacks, losses
+        case log = 1, schedule, source, scheduleWithPartial, reupload, erasedPacks, losses, defaultBackup
     }
 
     func encode(to out: inout FieldWriter) {
@@ -56,6 +58,10 @@ package enum RemoteRecord: Hashable, Sendable {
             out.put(type: Kind.losses)
             out.put(topic)
             out.put(zigzag: count)
+        case .defaultBackup(let topic, let isOn):
+            out.put(type: Kind.defaultBackup)
+            out.put(topic)
+            out.put(isOn)
         case .erasedPacks(let range):
             out.put(type: Kind.erasedPacks)
             for value in [range.series, range.last] { out.put(zigzag: value) }
@@ -78,6 +84,7 @@ package enum RemoteRecord: Hashable, Sendable {
         case .reupload:
             self = try .reupload(TopicIDPartition(from: &input), input.optional(Reupload.init(from:)))
         case .losses: self = try .losses(input.uuid(), count: input.zigzag64())
+        case .defaultBackup: self = try .defaultBackup(input.uuid(), isOn: input.boolean())
         case .erasedPacks:
             self = try .erasedPacks(PackRange(series: input.zigzag64(), last: input.zigzag64()))
         }

@@ -27,6 +27,13 @@ package enum TopicPolicy {
                 && (config(MirrorConfig.source) != nil || config(MirrorConfig.promoted) != nil)
     }
 
+    /// Whether a topic with these configs of its own can be backed up by default. A demotion's truncation is impossible
+    /// after an upload.
+    package static func allowsDefaultBackup(config: (String) -> String?) -> Bool {
+        config(TopicProperties.remoteStorageEnable.name) == nil
+            && config(MirrorConfig.demotion).flatMap(MirrorDemotion.init)?.truncations.isEmpty != false
+    }
+
     /// Nil if a topic with these effective configs deletes nothing by time.
     package static func retentionMs(config: (String) -> String?) -> Int64? {
         guard ConfigDefinition.list(config("cleanup.policy") ?? "").contains("delete") else { return nil }
@@ -39,12 +46,19 @@ extension MetadataVersion {
     package static let mirroredSchemaBackups: MetadataVersion = .packedTails
     /// `log.remote.storage.enable` can be set dynamically.
     package static let tieringDefault: MetadataVersion = .packedTails
+    /// `remote.storage.url` alone enables the bucket, and topics without `remote.storage.enable` are backed up.
+    package static let defaultBackups: MetadataVersion = .safeDefaults
 }
 
 extension ClusterImage {
     package func isTiered(_ topic: String) -> Bool {
         let values = config(.topic(topic))
-        return TopicPolicy.isTiered(topic, at: metadataVersion) { values[$0] }
+        return isBackedUpByDefault(topic) || TopicPolicy.isTiered(topic, at: metadataVersion) { values[$0] }
+    }
+
+    /// See `RemoteImage.isBackedUpByDefault`.
+    package func isBackedUpByDefault(_ topic: String) -> Bool {
+        topicIDs[topic].map(remote.isBackedUpByDefault) ?? false
     }
 
     /// The topics whose new records no restore point will hold, sorted.
@@ -64,10 +78,23 @@ extension ClusterImage {
 
 extension EffectiveConfigs {
     package var isRemoteStorageConfigured: Bool {
-        self[NodeProperties.remoteStorageEnable] && self[NodeProperties.remoteStorageURL]?.isEmpty == false
+        let enable: Setting<Bool> = NodeProperties.remoteStorageEnable
+        return (self[enable] || staticProperties[enable.name] == nil)
+            && self[NodeProperties.remoteStorageURL]?.isEmpty == false
+    }
+
+    /// The level from which every node understands this node's way of enabling the bucket.
+    package var remoteStorageVersion: MetadataVersion {
+        self[NodeProperties.remoteStorageEnable] ? .tieredStorage : .defaultBackups
     }
 
     package var hasRemoteStorage: Bool {
-        isRemoteStorageConfigured && image.metadataVersion >= .tieredStorage
+        isRemoteStorageConfigured && image.metadataVersion >= remoteStorageVersion
+    }
+
+    /// What clients see as `remote.storage.enable`. Nil unless the topic is backed up by default.
+    package func defaultBackup(of name: String) -> ResolvedConfig? {
+        guard image.isBackedUpByDefault(name), hasRemoteStorage else { return nil }
+        return topic("", TopicProperties.remoteStorageEnable.name).overridden(by: "true", from: .default)
     }
 }

@@ -30,11 +30,12 @@ package enum TieringConfig: ConfigRules {
     }
 
     private static func requireRemoteStorage(_ configs: EffectiveConfigs) throws(MetadataError) {
-        try configs.image.require(.tieredStorage)
+        try configs.image.require(
+            configs.isRemoteStorageConfigured ? configs.remoteStorageVersion : .tieredStorage)
         guard configs.hasRemoteStorage else {
             throw MetadataError(
                 .invalidConfig,
-                "Tiered storage is disabled. Set \(systemEnable)=true and \(url) on every broker and controller."
+                "Tiered storage is disabled. Set \(url) on every broker and controller, without \(systemEnable)=false."
             )
         }
     }
@@ -52,6 +53,9 @@ package enum TieringConfig: ConfigRules {
     private static func checkChange(
         of topic: String, from old: ConfigValues, to new: ConfigValues, _ configs: EffectiveConfigs
     ) throws(MetadataError) -> [MetadataRecord] {
+        let isDefault: Bool = configs.image.isBackedUpByDefault(topic)
+        // Its local retention has no effect, and its leaders follow a change of its policy.
+        if isDefault, TopicPolicy.allowsDefaultBackup(config: { new[$0] }) { return [] }
         if isOn(new[enable]), !isOn(old[enable]) { try requireRemoteStorage(configs) }
         let keys =
             configs.image.topic(named: topic).map { topic in
@@ -71,6 +75,16 @@ package enum TieringConfig: ConfigRules {
                 throw MetadataError(
                     .invalidConfig, "Compaction cannot be turned on or off while \(enable) is true.")
             }
+            if isDefault,
+                uploaded.contains(where: {
+                    configs.image.remote[$0]?.manifest?.isBackup != settings.cleanupCompact
+                })
+            {
+                throw MetadataError(
+                    .invalidConfig,
+                    "The topic's backup is for another cleanup.policy. Change the policy first, and set \(enable) a minute later."
+                )
+            }
             if settings.cleanupCompact, settings.isRemoteCopyDisabled {
                 throw MetadataError(
                     .invalidConfig,
@@ -83,8 +97,21 @@ package enum TieringConfig: ConfigRules {
             }
             return []
         }
-        guard TopicPolicy.isTiered(topic, at: version, config: { old[$0] }) else { return [] }
-        guard isOn(new[deleteOnDisable]) else {
+        guard isDefault || TopicPolicy.isTiered(topic, at: version, config: { old[$0] }) else { return [] }
+        // A demotion is an unclean election itself, after which the mirror copies what is missing.
+        let isDemoted: Bool = isDefault && new[enable] == nil
+        let isLossless: Bool =
+            isDefault
+            && !uploaded.contains {
+                isRestored($0, in: configs.image) || !isDemoted && hadUncleanElection($0, in: configs.image)
+            }
+        if isDemoted, !isLossless {
+            throw MetadataError(
+                .invalidConfig,
+                "The topic was restored, and some records may be only in the bucket. Run 'needletail topic disable-tiering' first."
+            )
+        }
+        guard isLossless || isOn(new[deleteOnDisable]) else {
             throw MetadataError(
                 .invalidConfig,
                 "Turning \(enable) off deletes the remote data, and needs \(deleteOnDisable)=true. To download it first, run 'needletail topic disable-tiering'. To keep it and stop uploading, set remote.log.copy.disable=true."
@@ -99,9 +126,20 @@ package enum TieringConfig: ConfigRules {
                 "The bucket was reset, and broker \(holder) may have the only copy of the oldest records of partition \(key.partition). Wait until it leads, or trim them."
             )
         }
-        return configs.image.lossRecords(for: uploaded + reuploading)
+        return configs.image.lossRecords(for: isLossless ? reuploading : uploaded + reuploading)
             + uploaded.map { .remote(.log($0, configs.image.remote[$0]?.withoutManifest)) }
             + reuploading.map { .remote(.reupload($0, nil)) }
+    }
+
+    /// The replicas of a topic that evicts nothing lack uploaded records only after a restore or an unclean election.
+    private static func isRestored(_ key: TopicIDPartition, in image: ClusterImage) -> Bool {
+        image.remote[key].map { $0.restoredEnd > $0.start } ?? false
+    }
+
+    /// A sole replica has no `uncleanEpoch`.
+    private static func hadUncleanElection(_ key: TopicIDPartition, in image: ClusterImage) -> Bool {
+        guard let state = image.partitions[key] else { return false }
+        return state.uncleanEpoch != nil || [.forced, .uncleanEnabled].contains(state.election.reason)
     }
 
     private static func checkRetention(_ settings: TopicSettings) throws(MetadataError) {
@@ -129,6 +167,7 @@ package enum TieringConfig: ConfigRules {
     {
         for key in new.image.remote.uploadedPartitions + new.image.remote.reuploadingPartitions {
             guard let name = new.image.topic(key.topic)?.name,
+                !new.image.remote.isBackedUpByDefault(key.topic),
                 case let compacts = new.topicSettings(name).cleanupCompact,
                 compacts != old.topicSettings(name).cleanupCompact,
                 compacts != new.image.remote[key]?.manifest?.isBackup

@@ -99,7 +99,7 @@ final class LogBackfill {
         do { (end, config) = try partition.tier.firstSegment() } catch { throw Self.error(error) }
         let (total, held) = (manifest.byteCount + partition.tier.lagBytes, partition.reader?.byteCount ?? 0)
         var (start, bytes, reserve) = (floor, total - held, freeBytesMin)
-        if config.tiering?.downloads != true {
+        if config.tiering?.downloads != true, !config.cleanupCompact {
             let (local, evicts) = (config.local, config.evictsUploadedRecords)
             let oldest = local.retentionMs < 0 ? .min : now.milliseconds - local.retentionMs
             let limit = local.retentionBytes < 0 ? .max : local.retentionBytes

@@ -86,7 +86,10 @@ package final class LogBackfiller {
             loop.image.remote.reupload(of: partition.key) == nil,
             loop.image.partitions[partition.key]?.isr.contains(loop.nodeID) == true
         else { return nil }
-        if tiering.downloads { return Goal(tiering: tiering, floor: 0) }
+        // Compaction needs the whole log.
+        if tiering.downloads || tiering.isDefaultBackup && config.cleanupCompact {
+            return Goal(tiering: tiering, floor: 0)
+        }
         // A drill leaves the original's records in the bucket. A topic without uploads cannot have a local retention.
         let floor = loop.image.remote.sources.allSatisfy(\.isOwned) ? 0 : log.restoredEnd
         guard start > floor, config.isTiered, tiering.uploads,

@@ -1,5 +1,5 @@
 import BrokerRuntime
-import CommitLog
+package import CommitLog
 package import Metadata
 package import Partitions
 import Ports
@@ -67,6 +67,16 @@ package final class LogUploader {
         guard needsMerge(entry) else { return }
         merges.add(partition.key)
         startMerges()
+    }
+
+    /// A manifest is for one kind of log, and one of a log without compaction prevents that. So a default backup begins
+    /// again, once the leader has all its records.
+    package func followCleanupPolicy(of partition: Partition, _ config: LogConfig) {
+        guard config.tiering?.isDefaultBackup == true, let manifest = partition.tier.log?.manifest,
+            manifest.isBackup != config.cleanupCompact, !partition.tier.needsRemoteRecords,
+            let epoch = partition.epochLed
+        else { return }
+        controller.submit(.remote(.restartBackup(partition.key, epoch, manifest: manifest.name))) { _ in }
     }
 
     package func noteDeletion(in partition: Partition) {

@@ -35,7 +35,8 @@ package final class RemoteRetention {
             ? -1 : (manifest?.byteCount ?? 0) + partition.tier.lagBytes - config.retentionBytes
         let isDue = manifest.map { $0.firstTime < cutoff || $0.firstBytes <= excess } ?? false
         if includesLocal { checkLocal(partition, epoch, config, after: manifest, cutoff: cutoff) }
-        guard isDue, let manifest, checking.insert(partition.key).inserted else { return }
+        guard isDue, !expiresLocally(partition, config), let manifest, checking.insert(partition.key).inserted
+        else { return }
         loop.remote.run { objects throws(RemoteError) in
             let index = RemoteIndex(partition.key, manifest, objects)
             // The estimate must not decide a deletion.
@@ -67,6 +68,11 @@ package final class RemoteRetention {
         }
     }
 
+    /// A default backup changes nothing about a topic's retention, which then needs no request to the store.
+    private func expiresLocally(_ partition: Partition, _ config: LogConfig) -> Bool {
+        config.tiering?.isDefaultBackup == true && !partition.tier.needsRemoteRecords
+    }
+
     private func checkLocal(
         _ partition: Partition, _ epoch: LeaderEpoch, _ config: LogConfig,
         after manifest: RemoteLogState.Manifest?, cutoff: Int64
@@ -79,7 +85,8 @@ package final class RemoteRetention {
             // After a reset of the bucket, another replica may have earlier records that have not expired.
             let tier = partition.tier.state
             let hasGap = tier.isReuploading && partition.reader?.startOffset ?? 0 > tier.log?.end ?? 0
-            let newest = hasGap ? .max : manifest?.newestTime ?? .min
+            let uploaded: Int64? = expiresLocally(partition, config) ? nil : manifest?.newestTime
+            let newest: Int64 = hasGap ? .max : uploaded ?? .min
             let byTime = newest < cutoff ? expiry : nil
             apply(
                 to: partition, epoch, config, bySize: bySize ?? 0, byTime: byTime?.end ?? 0,

@@ -74,6 +74,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
             ($0.backfillProblem, $0.missingSource) = (
                 backfiller.problem ?? fileCheck.problem, sources.missing
             )
+            $0.hasLimitedPoints = collector.hasLimitedPoints
             $0.restorePointAgeMs = max(
                 0,
                 now.milliseconds - (loop.image.remote.schedule.completeTime ?? enabledAt ?? now).milliseconds)
@@ -177,6 +178,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
                 uploader.advanceReupload(of: partition)
                 if topic.config.log.tiering?.downloads == true { downloading.append(partition) }
                 guard partition.isLed else { continue }
+                uploader.followCleanupPolicy(of: partition, topic.config.log)
                 uploader.check(partition)
                 retention.check(partition, topic.config.log, includesLocal: false)
                 let manifest = partition.tier.log?.manifest

@@ -8,15 +8,15 @@ import StoreConfiguration
 extension SettingsReader {
     /// Nil without tiered storage.
     mutating func objectStore(warnings: inout [LogLine]) -> StoreSettings? {
-        let (url, isEnabled) = (
-            self[NodeProperties.remoteStorageURL] ?? "", self[NodeProperties.remoteStorageEnable]
-        )
+        let url: String = self[NodeProperties.remoteStorageURL] ?? ""
+        let enable: Setting<Bool> = NodeProperties.remoteStorageEnable
+        let isEnabled: Bool = hasProperty(enable.name) ? self[enable] : !url.isEmpty
         // Only a warning, because earlier releases started with the switch alone.
         if isEnabled == url.isEmpty {
             warnings.append(
                 LogLine(
                     .warning,
-                    "Tiered storage is off: it needs both \(NodeProperties.remoteStorageEnable.name)=true and \(NodeProperties.remoteStorageURL.name)."
+                    "Tiered storage is off: it needs \(NodeProperties.remoteStorageURL.name), without \(enable.name)=false."
                 ))
         }
         guard isEnabled, !url.isEmpty else { return nil }

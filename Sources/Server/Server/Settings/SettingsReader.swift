@@ -53,6 +53,8 @@ struct SettingsReader: SettingSource {
         return error.message + (Properties.isQuoted(property.value) ? "; remove the quotation marks" : "")
     }
 
+    func hasProperty(_ name: String) -> Bool { properties[name] != nil }
+
     /// The value in force: the operator's, or the default. Nil also where the operator's is bad.
     func text(_ name: String) -> String? {
         if bad.contains(name) { return ConfigCatalogue.broker[name]?.defaultValue }

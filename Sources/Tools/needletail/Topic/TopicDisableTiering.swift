@@ -42,6 +42,6 @@ struct TopicDisableTiering: ParsableCommand {
         print(
             wasTiered
                 ? "every replica of \(name) has all its records, and its tiering is off"
-                : "\(name) does not have remote.storage.enable=true; nothing was changed")
+                : "\(name) is neither tiered nor backed up; nothing was changed")
     }
 }

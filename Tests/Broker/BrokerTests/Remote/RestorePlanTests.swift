@@ -48,6 +48,26 @@ struct RestorePlanTests {
         #expect(values == [retentionMs, retentionMs])
     }
 
+    @Test(arguments: [false, true])
+    func `a plan names the topics that would lack records`(keepsExpired: Bool) throws {
+        let names: [String] = ["behind", "empty", "expired", "local", "whole"]
+        let keys = (0..<5).map { TopicIDPartition(topic: UUID128(high: 2, low: UInt64($0)), partition: 0) }
+        var records: [MetadataRecord] = names.enumerated().flatMap {
+            topic($1, id: UInt64($0), retentionMs: $1 == "expired" ? "5" : "-1")
+        }
+        records += [0, 2, 4].map { .remote(.defaultBackup(keys[$0].topic, isOn: true)) }
+        records += [.remote(.log(keys[1], nil)), .remote(.log(keys[3], RemoteLogState(start: 7)))]
+        let original = configs(records)
+        var (point, export) = (RestorePoint(original), TreeExport(Coordination(), zxid: 0))
+        point.znodes = [export.next(for: Caller.cluster(through: .none).identities).encode()]
+        point.behind[keys[0]] = .firstUpload
+        let plan = try RestorePlan(
+            StoredPoint(history: history, url: nil, name: "point", point: point, image: original.image),
+            into: configs([]), znodes: (Coordination(), 0), now: 1000, keepsExpired: keepsExpired)
+        #expect(
+            plan.incompleteTopics == (keepsExpired ? ["behind", "local"] : ["behind", "expired", "local"]))
+    }
+
     @Test(arguments: [("0", ["a"]), ("1", []), ("-1", [])])
     func `a point names the topics that their size limit will trim`(limit: String, names: [String]) {
         let original = configs(

@@ -18,7 +18,7 @@ struct BackupCoverageTests {
         try site.command { try StatusSurvey($0).facts.backupCoverage?.uncoveredTopics }
     }
 
-    @Test func `the default covers existing and new topics, and turning it off again deletes nothing`() throws
+    @Test func `tiering for the cluster covers existing and new topics, and its end deletes nothing`() throws
     {
         let site = try ScriptedCluster()
         let covered: [String] = ["compacted", "existing", "new"]

@@ -27,11 +27,12 @@ final class ScriptedCluster {
     /// - Parameter older: the new cluster shares its bucket, and begins at its time. Only one of them runs at a time.
     init(
         brokers: Int = 1, _ properties: [String: String] = [:], level: MetadataVersion = .latest,
-        after older: ScriptedCluster? = nil
+        backsUpByDefault: Bool = false, after older: ScriptedCluster? = nil
     ) throws {
         var options = SimulationOptions(seed: 1)
         options.minimize()
         (options.brokers, options.voters, options.store.isEnabled) = (brokers, brokers < 3 ? 1 : 3, true)
+        options.store.backsUpByDefault = backsUpByDefault
         if older != nil { options.store.url = "s3://bucket/restored" }
         if level < .latest { (options.faults.operations.faults, options.upgradesFrom) = ([.upgrade], level) }
         options.properties.merge([

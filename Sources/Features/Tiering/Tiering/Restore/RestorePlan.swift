@@ -128,6 +128,9 @@ package struct RestorePlan {
         }
         let target: Int16? = image.replicaTargets[topic.id]
         if let target { records.append(.replicaTargetSet(topic.id, target)) }
+        if image.remote.isBackedUpByDefault(topic.id) {
+            records.append(.remote(.defaultBackup(topic.id, isOn: true)))
+        }
         var hasUnknownEnd = false
         var (bytes, skipped, factor) = (Int64(0), Int64(0), 0)
         for (index, state) in image.partitions(of: topic).enumerated() {

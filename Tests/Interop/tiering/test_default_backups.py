@@ -1,0 +1,79 @@
+"""A cluster whose files name a bucket, and say nothing else about backups."""
+
+import pytest
+from confluent_kafka.admin import AdminClient, ConfigResource, ConfigSource
+
+from Support.broker import eventually
+from Support.clients.librdkafka import Producer
+from Support.clients.share_workers import drain, share_consumer
+from Support.features.tiering import bucket_properties, numbered, wait_collection, wait_restore_point
+
+VALUES = numbered(100)
+
+
+@pytest.fixture
+def url(tmp_path):
+    return f"file://{tmp_path}/bucket"
+
+
+def fill(cluster, name, config=None):
+    cluster.create(name, [[1]], config or {})
+    producer = Producer(cluster.client_config())
+    for value in VALUES:
+        producer.produce(name, value, value)
+    assert producer.flush(30) == 0
+
+
+def test_a_bucket_backs_up_old_and_new_topics_and_stores_no_config(new_cluster, url):
+    cluster = new_cluster(1).start()
+    fill(cluster, "old")
+    cluster.stop()
+    cluster.servers[0].properties.update(bucket_properties(url))
+    fill(cluster.start(), "compacted", {"cleanup.policy": "compact"})
+    wait_restore_point(cluster)
+    admin, resource = AdminClient(cluster.client_config()), ConfigResource("topic", "old")
+    config = admin.describe_configs([resource])[resource].result(30)["remote.storage.enable"]
+    assert (config.value, config.source) == ("true", ConfigSource.DEFAULT_CONFIG.value)
+    cluster.crash()
+    restored = new_cluster(1, bucket_properties(url)).start()
+    restored.tool("cluster", "restore", "--from", url)
+    assert restored.values("old") == restored.values("compacted") == {0: VALUES}
+
+
+def test_a_deleted_topic_outlasts_later_points_and_its_copy_is_backed_up(new_cluster, url):
+    cluster = new_cluster(1, bucket_properties(url)).start()
+    fill(cluster, "orders")
+    wait_restore_point(cluster)
+    cluster.tool("topic", "delete", "orders")
+    for _ in range(3):
+        wait_collection(cluster)
+    cluster.tool("topic", "restore", "orders")
+    assert cluster.values("orders") == {0: VALUES}
+    assert "do not cover" not in cluster.tool("cluster", "status")
+
+
+def test_an_opt_out_after_a_crash_needs_no_other_config(new_cluster, url):
+    cluster = new_cluster(1, bucket_properties(url)).start()
+    fill(cluster, "t")
+    wait_restore_point(cluster)
+    cluster.crash()
+    cluster.start().wait_in_sync()
+    cluster.tool("topic", "alter", "t", "--config=remote.storage.enable=false")
+    assert cluster.values("t") == {0: VALUES}
+    assert "do not cover 1 topic: t" in cluster.tool("cluster", "status")
+
+
+def test_a_restore_fails_if_a_position_does_not_return(new_cluster, url):
+    cluster = new_cluster(1, bucket_properties(url)).start()
+    fill(cluster, "orders")
+    fill(cluster, "tasks")
+    cluster.commit("billing", "orders", 7)
+    wait_restore_point(cluster)
+    cluster.tool("topic", "delete", "orders")
+    cluster.tool("group", "delete", "billing", code=None)  # It may have gone with its last position.
+    eventually(lambda: "billing" not in cluster.tool("group", "list"), 30)
+    cluster.tool("config", "set", "--group", "billing", "share.auto.offset.reset=earliest")
+    with share_consumer(cluster.client_config(), "billing", "tasks") as worker:
+        drain(worker, len(VALUES))
+    assert "but not the positions of 1 group" in cluster.tool("topic", "restore", "orders", code=1)
+    assert cluster.values("orders") == {0: VALUES}
