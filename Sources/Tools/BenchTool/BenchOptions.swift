@@ -195,8 +195,9 @@ struct BenchReporting: ParsableArguments {
 
     static func write(_ bytes: [UInt8], to path: String) throws {
         if path == "-" {
-            writeAll(1, bytes)
-            return
+            var output: Output = Output()
+            output.append(verbatim: bytes)
+            return output.flush()
         }
         let fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o644)
         guard fd >= 0 else { throw Failure.failed("cannot write \(path): \(describe(errno))") }

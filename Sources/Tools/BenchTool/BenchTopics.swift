@@ -28,9 +28,9 @@ struct BenchTopics: ParsableArguments {
             "Set a property of created topics. May be repeated.", valueName: "name=value"))
     var topicConfig: [ConfigPair] = []
     @Flag(help: "Create topics with new names, and delete them afterwards. --topic is their prefix.") var temporaryTopic = false
-    @Flag(help: "Create the topics first. Deletes existing topics with the same names; at a terminal, it asks first.") var createTopic = false
+    @Flag(help: "Create the topics first. Replaces the topics of an earlier run.") var createTopic = false
     @Flag(help: "Delete the topics afterwards.") var deleteTopic = false
-    @Flag(help: "Do not ask before --create-topic or --delete-topic deletes an existing topic.") var yes = false
+    @Flag(help: "Let --create-topic and --delete-topic delete topics that bench has not created.") var yes = false
 
     mutating func validate() throws {
         if temporaryTopic { (createTopic, deleteTopic) = (true, true) }
@@ -69,10 +69,7 @@ struct BenchTopics: ParsableArguments {
             let view = try session.refresh(topics: names)
             let existing = names.filter { view.topics[$0]?.partitions.isEmpty == false }
             if !existing.isEmpty, createTopic, replaces { try validateCreation(session) }
-            if !existing.isEmpty, !yes, Confirmation.isTyped {
-                try connection.target().confirm("\(flag) deletes \(existing.count == 1 ? "the topic \(existing[0])" : "\(existing.count) of the topics \(summary)")",
-                    continuesAfter: Confirmation.ownsTerminal ? 20 : nil)
-            }
+            if !yes { try confirmDeletion(of: BenchTopicMark.unmarked(of: existing, session), by: flag, session) }
         }
         if createTopic {
             for name in replaces ? try delete(session) : [] { complain("warning: --create-topic deleted the existing topic \(name)") }
@@ -104,6 +101,14 @@ struct BenchTopics: ParsableArguments {
         throw Failure.failed("some partitions have no leader; run 'needletail cluster status'")
     }
 
+    private func confirmDeletion(of foreign: [String], by flag: String, _ session: AdminSession) throws {
+        guard let first = foreign.first else { return }
+        let subject: String = "the topic \(first)\(foreign.count > 1 ? " and \(foreign.count - 1) more" : "")"
+        if Confirmation.isAttended { return try session.confirm("\(flag) deletes \(subject)") }
+        throw Failure.failed(
+            "\(flag) would delete \(subject), which bench has not created; use --temporary-topic or another --topic, or pass --yes")
+    }
+
     /// A mistake in the options must not cost the existing topic. ACLs may allow no other name, which proves nothing.
     private func validateCreation(_ session: AdminSession) throws {
         let request = AdminRequests.createTopics(
@@ -118,7 +123,7 @@ struct BenchTopics: ParsableArguments {
 
     /// Kafka's controller refuses a request that needs more than 10,000 metadata records.
     private var batches: [[String]] {
-        let (names, size) = (names, max(1, 5000 / (Int(partitions) + topicConfig.count + 1)))
+        let (names, size) = (names, max(1, 5000 / (Int(partitions) + topicConfig.count + 2)))
         return stride(from: 0, to: names.count, by: size).map { Array(names[$0...].prefix(size)) }
     }
 
@@ -128,16 +133,17 @@ struct BenchTopics: ParsableArguments {
 
     private func delete(_ names: [String], _ session: AdminSession) throws -> [String] {
         let response = try session.call(AdminRequests.deleteTopics(names), versionMax: 5)
-        for topic in response.responses where ErrorCode.of(topic.errorCode).isAuthorizationFailure {
-            throw Failure.failed("topic \(topic.name ?? "?"): \(brokerProblem(.of(topic.errorCode), nil, needs: "delete on the topic"))")
+        for topic in response.responses where topic.errorCode != 0 && !ErrorCode.of(topic.errorCode).isRetriable {
+            throw Failure.failed("topic \(topic.name ?? "?"): \(brokerProblem(.of(topic.errorCode), topic.errorMessage, needs: "delete on the topic"))")
         }
         return response.responses.filter { $0.errorCode == 0 }.compactMap(\.name)
     }
 
     /// A topic of that name may take a moment to be gone.
     private func create(_ names: [String], _ session: AdminSession, replaces: Bool, _ didCreate: () -> Void) throws {
-        let configs = topicConfig.map { (name: $0.name, value: $0.value) }
+        var isMarked = !topicConfig.contains { $0.name == BenchTopicMark.config.name }
         for attempt in 0... {
+            let configs = topicConfig.map { (name: $0.name, value: $0.value) } + (isMarked ? [BenchTopicMark.config] : [])
             let response = try session.call(
                     AdminRequests.createTopics(
                         names, partitions: partitions, replicationFactor: replicationFactor, configs: configs,
@@ -146,6 +152,8 @@ struct BenchTopics: ParsableArguments {
             if bad.count < names.count { didCreate() }
             guard let first = bad.first else { return }
             let code = ErrorCode.of(first.errorCode)
+            // A managed service may restrict the configs.
+            if [.invalidConfig, .policyViolation].contains(code), exchange(&isMarked, with: false) { continue }
             let passes = code == .topicAlreadyExists || code.isRetriable
             if !passes || attempt > 50 {
                 throw Failure.failed("topic \(first.name): \(brokerProblem(code, first.errorMessage))")

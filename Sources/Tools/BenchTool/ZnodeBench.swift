@@ -59,21 +59,23 @@ struct BenchZnode: ParsableCommand {
         guard case .created = made else { throw ZnodeText.unexpected(made, path) }
         let run = try ZnodeRun(self, plan)
         do { try run.execute() } catch {
-            deleteNodes()
+            _ = deleteNodes()
             throw error
         }
-        if !keep { deleteNodes() }
+        let isClean: Bool = keep || deleteNodes()
         try run.report(options: described)
+        if !isClean { throw ExitCode.failure }
     }
 
     /// The clients delete their own; what is left is the root, and what they could not delete.
     ///
-    /// A failure has its line, but changes nothing of the result.
-    private func deleteNodes() {
-        guard let session = try? ZnodeSession(service) else { return }
+    /// - Returns: false after a failure, which has its line.
+    private func deleteNodes() -> Bool {
+        guard let session = try? ZnodeSession(service) else { return false }
         defer { session.close() }
-        guard let (_, code) = try? ZnodeSubtree.delete(path, session) else { return }
+        guard let (_, code) = try? ZnodeSubtree.delete(path, session) else { return false }
         if code != .ok { complain("error: \(path) could not be deleted: \(ZnodeText.explain(code))") }
+        return code == .ok
     }
 
     private var described: Described {

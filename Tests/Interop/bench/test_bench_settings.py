@@ -95,13 +95,13 @@ def test_a_quota_is_reported(make_broker):
         assert result["throttledRequests"] > 0 and any("throttled" in warning for warning in result["warnings"])
 
 
-def test_an_unattended_command_with_its_own_terminal_continues(make_broker):
+def test_an_unattended_command_with_its_own_terminal_refuses_without_asking(make_broker):
     bootstrap, (screen, terminal) = make_broker().bootstrap, pty.openpty()
     Commands(bootstrap)("topic", "create", "bench")
     command = ["setsid", "--ctty", "--wait", binary(), "bench", "produce", "--create-topic", "--records=5"]
-    with open(screen, "rb", buffering=0) as shown, open(terminal, "rb"):
-        subprocess.run([*command, "-b", bootstrap], stdin=terminal, capture_output=True, timeout=90, check=True)
-        assert b"Without an answer, it continues" in shown.read(4096)
+    with open(screen, "rb"), open(terminal, "rb"):
+        done = subprocess.run([*command, "-b", bootstrap], stdin=terminal, capture_output=True, timeout=90, check=False)
+    assert done.returncode == 1 and b"which bench has not created" in done.stderr
 
 
 @pytest.mark.parametrize("command", ["produce --records 5", "end-to-end --records 5", "queue --tasks 5"])
@@ -114,6 +114,10 @@ def test_a_real_topic_is_deleted_only_when_confirmed(make_broker, command):
     code, shown = typed(f"{line} --create-topic", "n")
     assert code == 1 and "deletes the topic bench" in shown
     assert "not confirmed" in typed(f"{line} --create-topic 2>&1 | cat", "n")[1]
+    for flag in "--create-topic", "--delete-topic":
+        assert "pass --yes" in cli("bench", *command.split(), flag, code=1).stderr
     assert cli("topic", "list").stdout.split() == ["bench"] and cli("consume", "bench").stdout == "real\n"
     assert typed(f"{line} --create-topic", "yes")[0] == typed(f"{line} --create-topic --yes", "n")[0] == 0
+    # The topic is now the tool's own.
+    cli("bench", *command.split(), "--create-topic")
     assert len(cli.records("bench")) == 5

@@ -157,7 +157,7 @@ def test_a_destructive_command_does_not_use_the_current_profile_unconfirmed(two,
         f"topic alter {topic} --config retention.ms=1",
         f"group reset {topic} --to earliest",
         f"group delete {topic}",
-        f"bench produce --topic {topic} --create-topic",
+        f"bench produce --topic {topic} --create-topic --yes",
         "acl remove --user nobody",
     ):
         assert "needs confirmation; pass --profile first" in run(*command.split(), code=1).stderr, command

@@ -69,6 +69,8 @@ struct ComparePlan {
         words += side.pids.map { "--broker-pid=\($0)" }
         words += side.topicConfigs.map { "--topic-config=\($0)" }
         words += Self.credentials(of: side)
+        // The comparison has checked that they are new, or has --replace-topic.
+        if !createdTopics.isEmpty { words.append("--yes") }
         return ["bench"] + scenario.overridden(by: words).arguments + side.overrides.flatMap { ["-X", $0] }
             + ["--json=-", "--no-progress"]
     }

@@ -63,6 +63,8 @@ package final class AdminSession: MetadataConnection {
     /// For a request whose impact depends on its purpose.
     package func allow(_ impact: Impact) throws { try check.allow(impact) }
 
+    package func confirm(_ action: String) throws { try check.confirm(action) }
+
     /// Lets calls reach brokers that Metadata omits because they are fenced.
     package func addUnlisted(_ brokers: [DescribeClusterResponse.DescribeClusterBroker]) {
         driver.with(0) { client, _ in

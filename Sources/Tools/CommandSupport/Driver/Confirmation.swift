@@ -17,16 +17,12 @@ package enum Confirmation {
 
     package static var showsErrors: Bool { isatty(STDERR_FILENO) == 1 }
 
-    /// The terminal was made for this command, as by `ssh -t` or `docker run -t`, so nobody may be watching it.
-    package static var ownsTerminal: Bool { getsid(0) == getpid() }
+    /// A person is there to answer. That is uncertain if the terminal was made for this command, as by
+    /// `ssh -t` or `docker run -t`.
+    package static var isAttended: Bool { isTyped && getsid(0) != getpid() }
 
-    /// - Parameter silenceSeconds: without any answer in this time, the command continues.
-    /// - Returns: whether there was an answer.
     /// - Throws: `ExitCode` for any answer but yes.
-    @discardableResult
-    package static func require(_ question: String, continuesAfter silenceSeconds: Int32? = nil) throws
-        -> Bool
-    {
+    package static func require(_ question: String) throws {
         // An open session blocks these signals, and Control-C must end the prompt.
         var (stops, previous) = (sigset_t(), sigset_t())
         sigemptyset(&stops)
@@ -35,18 +31,11 @@ package enum Confirmation {
         defer { pthread_sigmask(SIG_SETMASK, &previous, nil) }
         fflush(nil)
         // Standard error may go to a file.
-        let limit: String = silenceSeconds.map { " Without an answer, it continues in \($0) s." } ?? ""
-        let prompt: [UInt8] = Array(TerminalLine("\(question)\(limit) Type 'yes' to continue: ").text.utf8)
+        let prompt: [UInt8] = Array(TerminalLine("\(question) Type 'yes' to continue: ").text.utf8)
         writeAll(STDERR_FILENO, prompt)
         if !showsErrors, hasTerminal { writeAll(STDIN_FILENO, prompt) }
-        var input: pollfd = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
-        if let silenceSeconds, poll(&input, 1, 1000 * silenceSeconds) == 0 {
-            complain("")
-            return false
-        }
         guard ["yes", "y"].contains(readLine()?.lowercased()) else {
             throw Failure.failed("not confirmed; nothing was changed")
         }
-        return true
     }
 }

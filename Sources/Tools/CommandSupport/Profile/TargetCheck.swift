@@ -33,7 +33,8 @@ package enum Impact: Comparable {
                 words.contains("retention") || words.contains("cleanup") || words.contains("remote")
                 || words.contains("demotion")
             self = request.validateOnly ? .readOnly : mayDeleteRecords ? .destructive : .change
-        case is CreatePartitionsRequest, is AlterPartitionReassignmentsRequest, is CreateAclsRequest,
+        case let request as CreatePartitionsRequest: self = request.validateOnly ? .readOnly : .change
+        case is AlterPartitionReassignmentsRequest, is CreateAclsRequest,
             is AlterClientQuotasRequest, is AddRaftVoterRequest, is CreateDelegationTokenRequest,
             is RenewDelegationTokenRequest, is AlterShareGroupOffsetsRequest, is AlterBalanceRequest,
             is AlterReplicaLogDirsRequest, is AlterMaintenanceRequest, is AlterJoinTokensRequest:
@@ -87,10 +88,10 @@ package struct TargetCheck {
     }
 
     /// A command's own confirmation prompt, which names the cluster and so replaces that of `allow`.
-    package func confirm(_ action: String, continuesAfter silenceSeconds: Int32? = nil) throws {
+    package func confirm(_ action: String) throws {
         let profile = try config.selectedProfile().map { ", through \($0)" } ?? ""
         let question: String = "\(action) on \(address)\(profile). This cannot be undone."
-        guard try Confirmation.require(question, continuesAfter: silenceSeconds) else { return }
+        try Confirmation.require(question)
         Self.accepted.withLock { $0[address] = .destructive }
     }
 }
