@@ -64,6 +64,15 @@ def test_data_from_standard_input_and_files_is_what_it_is(znode, tmp_path):
     assert json.loads(good(znode("get", "/a", "--format", "json")))["dataBase64"] == "AP8="
 
 
+def test_only_an_empty_argument_erases_the_data(znode):
+    good(znode("create", "/a", "kept"))
+    refused(znode("set", "/a", stdin=b"piped"), 64, "--file -")
+    refused(znode("set", "/a", "--file", "-", stdin=b""), 1, "standard input is empty")
+    assert good(znode("get", "/a", "--raw")) == "kept"
+    good(znode("set", "/a", ""))
+    assert good(znode("get", "/a", "--raw")) == ""
+
+
 def test_kinds_of_nodes(znode):
     assert good(znode("create", "/deep/er/still", "--parents")) == "/deep/er/still\n"
     assert good(znode("create", "/n-", "--sequential")) == "/n-0000000001\n"

@@ -100,7 +100,7 @@ package struct ZnodeACLArgument: ExpressibleByArgument {
 package struct ZnodeData: ParsableArguments {
     package init() {}
 
-    @Argument(help: "The znode's data. (default: empty)") package var data: String?
+    @Argument(help: "The znode's data. A new znode is empty without it.") package var data: String?
     @Option(help: ArgumentHelp("Read the data from a file, or - for standard input.", valueName: "path"))
     package var file: String?
 

@@ -23,12 +23,21 @@ struct ZnodeSet: ParsableCommand {
     var ifVersion: Int32 = -1
     @Option(help: "Output format.") var format = ZnodeFormat.text
 
-    func validate() throws { try ZnodeText.check(path) }
+    func validate() throws {
+        try ZnodeText.check(path)
+        if data.data == nil, data.file == nil {
+            throw ValidationError("Specify the data, or --file - to read standard input. To erase the data, pass ''.")
+        }
+    }
 
     func run() throws {
         let session = try ZnodeSession(options)
         defer { session.close() }
         let bytes = try data.bytes()
+        // The writer of the pipe may have failed.
+        if bytes.isEmpty, data.file == "-" {
+            throw Failure.failed("standard input is empty, so \(path) was not changed; to erase its data, pass ''")
+        }
         let reply = try session.call(.setData(SetDataRequest(path: path, data: bytes, version: ifVersion)))
         guard case .stat(let stat) = reply else { throw ZnodeText.unexpected(reply, path) }
         switch format {
