@@ -75,7 +75,9 @@ def application(admin, name="shop"):
         "--output",
         path,
     )
-    return dict(line.split("=", 1) for line in path.read_text().splitlines())
+    config = dict(line.split("=", 1) for line in path.read_text().splitlines())
+    assert config["enable.idempotence"] == "true"
+    return config
 
 
 def application_file(admin, name):

@@ -28,7 +28,7 @@ struct DevClients {
         ]
         let librdkafka = [
             ("sasl.username", DevSecurity.admin), ("sasl.password", security.adminPassword),
-            ("ssl.ca.location", security.caPath),
+            ("ssl.ca.location", security.caPath), ClientSettings.idempotence,
         ]
         let header = "# Written by 'needletail dev --secure' at each start, from secrets.properties.\n"
         do throws(SystemError) {

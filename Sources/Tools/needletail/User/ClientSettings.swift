@@ -14,6 +14,8 @@ import Vocabulary
 struct ClientSettings {
     enum Format: String, ExpressibleByArgument, CaseIterable { case java, librdkafka, needletail }
 
+    /// Unlike the Java client, librdkafka by default lets a retry duplicate and reorder records.
+    static let idempotence: (String, String) = ("enable.idempotence", "true")
     private static let bootstrapServersMax: Int = 5
 
     private var bootstrap: [String] = []
@@ -79,7 +81,7 @@ struct ClientSettings {
         }
         // Its files have no escapes, so a value cannot hold a line break.
         let authorityFile: OutputFile? = authority.map { OutputFile(path + ".ca.pem", text: $0) }
-        properties += [("sasl.username", user), ("sasl.password", password)]
+        properties += [("sasl.username", user), ("sasl.password", password), Self.idempotence]
         if let authorityFile { properties.append(("ssl.ca.location", authorityFile.path)) }
         return [OutputFile(path, secret: properties.map { "\($0)=\($1)\n" }.joined())]
             + [authorityFile].compactMap { $0 }
