@@ -50,7 +50,7 @@ struct QueueReset: ParsableCommand {
         let lookup = OffsetLookup(queues.session)
         let places = try lookup.partitions(of: topics, numbers: partition)
         let located = try lookup.locate(to.position, in: places)
-        try to.check(against: located, shiftOption: nil, isDryRun: dryRun)
+        try to.check(against: located, shiftOption: nil)
         let plan = QueueResetPlan(to: located, from: current)
         if !dryRun {
             switch plan.refusal(for: group, mayDropUnfinished: dropUnfinished) {

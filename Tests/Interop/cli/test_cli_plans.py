@@ -33,12 +33,11 @@ def replicas(cluster, topic):
     return [partition.replicas for partition in cluster.topics()[topic]]
 
 
-def test_offsets_that_look_like_a_shift_or_a_time_work_but_warn(cluster):
-    assert "use --shift-by 1" in reset(cluster, "doubts", "-t", "events", "--to", "+1").stderr
-    assert exported(cluster, "doubts") == ["events,0,1", "events,1,1"]
-    assert "use --to time:1767268800000" in reset(cluster, "doubts", "--to", 1767268800000).stderr
-    assert exported(cluster, "doubts") == ["events,0,20", "events,1,20"]
-    assert "warning" not in reset(cluster, "doubts", "--to", 1).stderr
+def test_offsets_that_look_like_a_shift_or_a_time_are_refused(cluster):
+    assert "warning" not in reset(cluster, "doubts", "-t", "events", "--to", 7).stderr
+    assert "use --shift-by 1" in reset(cluster, "doubts", "--to", "+1", code=1).stderr
+    assert "use --to time:1767268800000" in reset(cluster, "doubts", "--to", 1767268800000, code=1).stderr
+    assert exported(cluster, "doubts") == ["events,0,7", "events,1,7"]
 
 
 def test_shift_by_stays_within_the_log_and_the_printed_command_undoes_it(cluster):

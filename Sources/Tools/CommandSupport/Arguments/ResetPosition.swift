@@ -15,21 +15,20 @@ package struct ResetPosition {
         (position, text) = (try LogPosition(argument: argument), argument)
     }
 
-    /// Warns of a probable mistake, and asks for confirmation on a terminal.
+    /// Refuses a probable mistake, which would skip or repeat records.
     /// - Parameter shiftOption: the command's option for a relative move, if it has one.
-    package func check(against located: [LocatedOffset], shiftOption: String?, isDryRun: Bool) throws {
+    package func check(against located: [LocatedOffset], shiftOption: String?) throws {
         guard case .offset(let offset) = position else { return }
         if text.hasPrefix("+") {
             let advice = shiftOption.map { "; to move forward by \(offset), use \($0) \(offset)" } ?? ""
-            complain("warning: --to \(text) means offset \(offset)\(advice)")
-        } else if offset >= Self.timeMin, located.contains(where: { offset > $0.end }) {
-            complain(
-                "warning: --to \(text) means an offset after the end of the log, so every record is skipped; "
-                    + "for \(utcText(milliseconds: offset)), use --to time:\(text)")
-        } else {
-            return
+            throw Failure.failed(
+                "--to \(text) is not a relative move; for offset \(offset), use --to \(offset)\(advice)")
         }
-        if !isDryRun, Confirmation.hasTerminal { try Confirmation.require("Reset to that offset?") }
+        if offset >= Self.timeMin, located.contains(where: { offset > $0.end }) {
+            throw Failure.failed(
+                "--to \(text) is an offset after the end of the log, and would skip every record; "
+                    + "for \(utcText(milliseconds: offset)), use --to time:\(text)")
+        }
     }
 
     package static func show(

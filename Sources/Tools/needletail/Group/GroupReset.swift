@@ -71,7 +71,7 @@ struct GroupReset: ParsableCommand {
         if places.isEmpty { throw Failure.failed("group \(name) has no committed offsets; check its name, or specify --topic") }
         if to == nil, shiftBy == nil, imported == nil { return Dictionary(uniqueKeysWithValues: places.map { ($0, committed[$0]!) }) }
         let located = try lookup.locate(to?.position ?? .earliest, in: places)
-        try to?.check(against: located, shiftOption: "--shift-by", isDryRun: dryRun || export)
+        try to?.check(against: located, shiftOption: "--shift-by")
         var offsets: [TopicPartition: Int64] = [:]
         for log in located {
             let (sum, overflow) = to == nil ? base[log.place]!.addingReportingOverflow(shiftBy ?? 0) : (log.offset, false)
