@@ -211,6 +211,9 @@ def test_the_tool_finds_and_ends_what_hangs(make_broker):
     described = json.loads(needletail("transaction", "describe", "payments", "--json", *at).stdout)
     assert described["partitions"] == [{"topic": "orders", "partition": 0}]
     assert "no hanging transactions" in needletail("transaction", "list", "--hanging", "--silent-for", "0", *at).stdout
+    partial = needletail("transaction", "abort", "--topic", "orders", "--partition", "0", "--start-offset", "0", *at)
+    assert partial.returncode == 1 and "transaction abort payments" in partial.stderr
+    assert needletail("transaction", "list", "--hanging", "--topic", "misspelled", *at).returncode == 1
     assert needletail("transaction", "abort", "payments", *at).returncode == 0
     with pytest.raises(KafkaException):
         producer.commit_transaction(15)

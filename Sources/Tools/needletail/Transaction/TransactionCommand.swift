@@ -49,7 +49,11 @@ struct TransactionList: ParsableCommand {
 
     func run() throws {
         let session = try TransactionSession(connection)
-        if hanging { return show(try session.hanging(in: topic.isEmpty ? nil : topic, silentForMs: Int64(silentFor) * 60_000)) }
+        if hanging {
+            show(try session.hanging(in: topic.isEmpty ? nil : topic, silentForMs: Int64(silentFor) * 60_000))
+            if session.unsearched.isEmpty { return }
+            throw Failure.failed("partitions without a leader were not searched: \(abbreviated(session.unsearched)); run 'needletail cluster status'")
+        }
         let found = try session.list(states: state, pattern: pattern)
         if json {
             for one in found {

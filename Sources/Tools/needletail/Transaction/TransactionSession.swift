@@ -24,6 +24,8 @@ struct HangingTransaction {
 /// Questions about transactions, each to the broker that coordinates them, or to the partitions' leaders.
 final class TransactionSession {
     let session: AdminSession
+    /// The partitions that `hanging` could not search, because they have no leader.
+    private(set) var unsearched: [TopicPartition] = []
 
     init(_ connection: ConnectionOptions) throws { session = try AdminSession(connection, acceptsStaleMetadata: false) }
 
@@ -49,6 +51,9 @@ final class TransactionSession {
     func abort(_ id: String) throws {
         let known = try describe(id)
         if known.errorCode != 0 { throw Failure.failed(transactionProblem(id, .of(known.errorCode))) }
+        if known.transactionState == "PrepareCommit" {
+            throw Failure.failed("the transaction of \(id) is committing, and can no longer be aborted; its producer was not fenced")
+        }
         guard known.transactionState == "Ongoing" || known.transactionState.hasPrefix("Prepare") else {
             throw Failure.failed("\(id) has no open transaction; its producer was not fenced")
         }
@@ -85,11 +90,14 @@ final class TransactionSession {
         let view = try session.refresh(topics: topics)
         var byLeader: [BrokerID: [TopicPartition]] = [:]
         for (name, topic) in view.sortedTopics where topics?.contains(where: { $0.exact == name.exact }) ?? true {
-            if topic.error.isAuthorizationFailure { throw Failure.failed(topicProblem(name, topic.error, nil)) }
-            for (index, partition) in topic.partitions.enumerated() where partition.leader != .none {
+            if topic.error.isAuthorizationFailure || topic.error == .unknownTopicOrPartition {
+                throw Failure.failed(topicProblem(name, topic.error, nil))
+            }
+            for (index, partition) in topic.partitions.enumerated() {
                 byLeader[partition.leader, default: []].append(TopicPartition(topic: name, partition: Int32(index)))
             }
         }
+        unsearched = byLeader.removeValue(forKey: .none) ?? []
         let now = wallClock().milliseconds
         var suspects: [HangingTransaction] = []
         for (leader, places) in byLeader.sorted(by: { $0.key < $1.key }) {
@@ -116,6 +124,13 @@ final class TransactionSession {
         guard let leader = view[place]?.leader, leader != .none else { throw Failure.failed("\(place) does not exist or has no leader") }
         guard let producer = try open(in: [place], of: leader).first(where: { $0.1.currentTxnStartOffset == startOffset })?.1 else {
             throw Failure.failed("\(place) has no open transaction that begins at offset \(startOffset)")
+        }
+        // Its coordinator could still commit the rest of it.
+        for owner in try list(producers: [producer.producerId])
+        where try describe(owner.id).topics.contains(where: { $0.topic == place.topic && $0.partitions.contains(place.partition) }) {
+            throw Failure.failed(
+                "that transaction is not hanging, and aborting it in one partition would leave a part of it; "
+                    + "run 'needletail transaction abort \(Escape.shellWord(owner.id))'")
         }
         let topic = WriteTxnMarkersRequest.WritableTxnMarkerTopic(
             name: place.topic, partitionIndexes: [place.partition])
