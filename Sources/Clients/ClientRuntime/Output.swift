@@ -1,5 +1,6 @@
 import Glibc
 package import JSONValues
+import Synchronization
 import Vocabulary
 
 /// Writes everything, whatever it takes.
@@ -32,6 +33,13 @@ package struct Output {
     private let waits: Bool
     private let descriptor: Int32
     private var writtenCount = 0
+    /// What `writeWithoutWaiting` has written since the start.
+    private var writtenTotal: Int = 0
+
+    private static let lastProblem: Mutex<String?> = Mutex(nil)
+
+    /// Why any `Output` could not write to standard output, so that no command can end as a success after that.
+    package static var problem: String? { lastProblem.withLock { $0 } }
 
     /// - Parameter waits: false leaves all writing to `writeWithoutWaiting`, for a command that keeps a session alive.
     package init(waits: Bool = true, to descriptor: Int32 = STDOUT_FILENO) {
@@ -60,6 +68,25 @@ package struct Output {
     }
 
     package var pendingCount: Int { bytes.count - writtenCount }
+
+    /// The number of bytes that were appended since the start.
+    var position: Int { writtenTotal + pendingCount }
+
+    var isPipe: Bool {
+        var status: stat = stat()
+        return fstat(descriptor, &status) == 0 && status.st_mode & S_IFMT == S_IFIFO
+    }
+
+    /// The `position` up to which the reader of a pipe has taken the output. Notices if it has left the rest behind.
+    mutating func takenPosition() -> Int {
+        var poller: pollfd = pollfd(fd: descriptor, events: 0, revents: 0)
+        let hasReader: Bool = poll(&poller, 1, 0) <= 0
+        var queued: Int32 = 0
+        guard ioctl(descriptor, UInt(FIONREAD), &queued) == 0 else { return 0 }
+        if queued > 0, !hasReader { isClosed = true }
+        // Bytes of other writers only make the result lower.
+        return writtenTotal - Int(queued)
+    }
 
     /// How many bytes a write can pass without blocking, up to 256 KiB.
     package var room: Int {
@@ -91,6 +118,7 @@ package struct Output {
             let count = bytes.withUnsafeBytes { write(descriptor, $0.baseAddress! + writtenCount, limit) }
             if count > 0 {
                 writtenCount += count
+                writtenTotal += count
             } else if errno == EAGAIN {
                 break
             } else if errno != EINTR {
@@ -107,6 +135,7 @@ package struct Output {
     private mutating func didFail() {
         isClosed = true
         if errno != EPIPE { problem = String(cString: strerror(errno)) }
+        if let problem, descriptor == STDOUT_FILENO { Self.lastProblem.withLock { $0 = problem } }
     }
 
     package mutating func append(line: String) { append(line: TerminalLine(line)) }

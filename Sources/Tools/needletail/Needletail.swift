@@ -40,6 +40,7 @@ struct Needletail: ParsableCommand {
                 }
             #endif
             try command.run()
+            try requireWrittenOutput()
         } catch {
             if error is ArchiveError { exit(withError: Failure.failed("\(error)")) }
             if let code = reportAdminError(error) { exit(withError: code) }

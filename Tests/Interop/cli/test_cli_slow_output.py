@@ -61,16 +61,17 @@ def test_a_member_with_a_full_pipe_stays_in_its_group(bootstrap, member, count, 
     assert first.stderr.read() == b"" and cli("consume", "t", "--group", "g").stdout == ""
 
 
-def test_an_interrupt_ends_a_blocked_member_and_commits_only_what_was_printed(bootstrap, member):
+def test_an_interrupt_ends_a_blocked_member_and_commits_only_what_has_left_the_pipe(bootstrap, member):
     cli, lines = Commands(bootstrap), [f"{number} ".ljust(10_000, "x") for number in range(100)]
     cli("topic", "create", "t", "-p", 1)
     cli("produce", "t", stdin="\n".join(lines))
     blocked = member()
-    eventually(lambda: blocked.stdout.peek(1), 30)
+    taken = b""
+    while len(taken) < 25_000:
+        taken += os.read(blocked.stdout.fileno(), 25_000 - len(taken))
     blocked.send_signal(signal.SIGINT)
-    assert blocked.wait(30) == 0
-    printed = blocked.stdout.read().decode().splitlines()
-    assert printed + cli("consume", "t", "--group", "g").stdout.splitlines() == lines
+    assert blocked.wait(30) == 0 and b"will read them again" in blocked.stderr.read()
+    assert cli("consume", "t", "--group", "g").stdout.splitlines() == lines[2:]
 
 
 def test_a_terminal_that_nobody_reads_blocks_no_interrupt(bootstrap):
@@ -113,7 +114,8 @@ def test_an_interrupt_completes_a_record_that_is_larger_than_the_pipe(bootstrap,
     eventually(lambda: blocked.stdout.peek(1), 30)
     blocked.send_signal(signal.SIGINT)
     assert blocked.wait(30) == 0 and blocked.stdout.read().decode() == line
-    assert cli("consume", "t", "--group", "g").stdout == ""
+    # Nobody took it while the command ran.
+    assert cli("consume", "t", "--group", "g").stdout == line
 
 
 def test_an_outage_does_not_count_while_the_reader_pauses(make_broker):
@@ -182,6 +184,6 @@ def test_bench_keeps_a_topic_that_it_could_not_create_again(bootstrap):
     cli = Commands(bootstrap)
     cli("produce", "t", stdin="kept\n")
     for mistake in ["--topic-config=retentio.ms=1"], ["--replication-factor=9"], ["--partitions=1000000"]:
-        cli("bench", "produce", "--topic", "t", "--create-topic", "--records", 1, *mistake, code=1)
+        cli("bench", "produce", "--topic", "t", "--create-topic", "--yes", "--records", 1, *mistake, code=1)
     cli("bench", "consume", "--topic", "t", "--create-topic")
     assert cli("consume", "t").stdout == "kept\n"

@@ -1,9 +1,10 @@
 import Client
 package import ClientSessions
 import Records
-import Vocabulary
+package import Vocabulary
 
-/// Prints a consumer's records. They count as processed once standard output has taken them.
+/// Prints a consumer's records. They count as processed once standard output has taken them, or for a group
+/// and a pipe, once its reader has.
 ///
 /// It reads only as many as standard output has room for, so a slow reader delays no heartbeat, commit or rebalance.
 package final class RecordPrinter {
@@ -19,12 +20,13 @@ package final class RecordPrinter {
     package private(set) var undecoded: Int = 0
     package private(set) var decoderFailure: (any Error)?
     package private(set) var output: Output = Output(waits: false)
-    package private(set) var hasConfirmed: Bool = false
     private let format: RecordFormat
     private let decoder: (any RecordDecoder)?
     private let countMax: Int
+    private let piped: PipedRecords?
 
-    package init(format: RecordFormat, decoder: (any RecordDecoder)?, countMax: Int?) {
+    package init(format: RecordFormat, decoder: (any RecordDecoder)?, countMax: Int?, commits: Bool) {
+        piped = commits && Output().isPipe ? PipedRecords() : nil
         (self.format, self.decoder, self.countMax) = (format, decoder, countMax ?? .max)
     }
 
@@ -33,16 +35,28 @@ package final class RecordPrinter {
     /// Waits for room in standard output.
     package private(set) var isBlocked: Bool = false
 
+    /// Waits for the reader to empty the pipe.
+    package var isPaused: Bool { piped?.pausesPrinting == true && output.pendingCount == 0 }
+
+    /// The records that were read and have not left the pipe, so that they must not be committed.
+    package var unreadCount: Int { piped?.unreadCount ?? 0 }
+    /// When to look again whether they have.
+    package var nextPoll: Instant { piped?.nextPoll ?? .distantFuture }
+    package var readerMovedAt: Instant { piped?.movedAt ?? now() }
+
+    /// Commits what has left the pipe, for a command that ends before it is empty.
+    package func commitTaken(in session: ConsumerSession) { piped?.commitTaken(session) }
+
     /// - Returns: whether more records may be ready.
     package func print(from session: ConsumerSession) throws(SessionError) -> Bool {
         let limit = now().adding(milliseconds: Self.stepMs)
-        while writePending(of: session), !isStopped {
+        while writePending(of: session), !isStopped, !isPaused {
             guard now() < limit else { return true }
             let room = output.room
             isBlocked = room == 0
             if isBlocked { break }
             let count = try session.read(atMost: min(Self.stepCount, countMax - printed), at: now()) {
-                record, payload, place, _ in
+                record, payload, place, serial in
                 // A record that will not fit goes alone, so that those before it are confirmed.
                 let size: Int =
                     (record.view.key?.count ?? 0) + (record.view.value?.count ?? 0) + Self.framingBytes
@@ -52,6 +66,7 @@ package final class RecordPrinter {
                     return false
                 }
                 format.write(record, decoded, of: place, payload, &output)
+                piped?.add(record, of: place, serial: serial, endingAt: output.position)
                 return true
             }
             if count == 0 { break }
@@ -66,10 +81,10 @@ package final class RecordPrinter {
         if output.pendingCount == 0 { PendingWarnings.write() }
         // Output that moves shows that the application is not stuck.
         if output.writeWithoutWaiting() { session.endWait(at: now()) }
-        isBlocked = output.pendingCount > 0
+        piped?.advance(to: output.takenPosition(), session)
+        isBlocked = output.pendingCount > 0 && !output.isClosed
         if isBlocked || output.isClosed { return false }
-        session.partitions.confirm()
-        hasConfirmed = printed > 0
+        if piped == nil { session.partitions.confirm() }
         return true
     }
 

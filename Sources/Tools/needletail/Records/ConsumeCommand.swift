@@ -14,11 +14,13 @@ struct ConsumeCommand: ParsableCommand {
         abstract: "Print a topic's records.",
         discussion: """
             Stops at the end offsets that it finds at startup. With --follow, waits for new records, also \
-            through outages, and reads added partitions and a re-created topic from their beginning.
+            through outages, and reads added partitions and a re-created topic from their beginning. Exits \
+            with 1 if an open transaction keeps it from those offsets, or if records were deleted before it read them.
 
             With --group, joins a consumer group and resumes from its committed offsets. --from and \
             --timestamp then apply only to partitions without one. An offset is committed after its record \
-            is printed. A member whose output takes nothing for 5 minutes leaves the group until it does.
+            is printed, and has left the pipe if there is one. A member whose output takes nothing for 5 minutes \
+            leaves the group until it does.
 
             --format is 'value', 'key-value' (tab-separated), 'json' (one object per line, with keyBase64 \
             and valueBase64 for data that is not UTF-8) or a template. A template may contain %t topic, %p \
@@ -98,13 +100,13 @@ struct ConsumeCommand: ParsableCommand {
     func run() throws {
         let decoder = try decoding.decoder(of: topics, connection, follows: follow)
         let names = Set(topics).sorted()
-        let (places, limits) = try locate(names)
+        let (places, limits, transactions) = try locate(names)
         var settings = ConsumerSettings(topics: group != nil || follow && partition.isEmpty ? names : [])
         (settings.start, settings.continuesAfterDeletedRecords) = (start, follow || group != nil)
         (settings.fetch.readsCommitted, settings.fetch.prefetchBytesMax) = (!uncommitted, 8 << 20)
         if !follow { (settings.ends, settings.fetch.patienceMs) = (limits, connection.requestTimeout) }
         settings.group = group.map { ConsumerSettings.Group(name: $0, memberID: "needletail-\(UInt64.random(in: 0 ... .max))") }
-        settings.group?.processingTimeoutMs = 300_000
+        settings.group?.processingTimeoutMs = Self.processingTimeoutMs
         if settings.start != .end { settings.group?.commitsStart = false }
         var cluster = try connection.settings(clientID: Self.clientID)
         // Nothing else reveals added partitions.
@@ -113,18 +115,21 @@ struct ConsumeCommand: ParsableCommand {
         if settings.topics.isEmpty { session.assign(Set(places)) }
         // An offset from the command line that never was in range is an error.
         if case .offset = start, group == nil { for place in places { session.partitions.seek(place, to: start) } }
-        let printer = RecordPrinter(format: format, decoder: decoder, countMax: count)
-        try Consumption(session, tls: try connection.config.load().kafkaTLS, printer, self).run()
+        let printer = RecordPrinter(format: format, decoder: decoder, countMax: count, commits: group != nil)
+        try Consumption(session, tls: try connection.config.load().kafkaTLS, printer, self, transactions).run()
         if verbose { complain("\(printer.printed) records from \(names.joined(separator: ", "))") }
         // Last, so that a group has committed the records that were printed.
         if let failure = printer.decoderFailure { throw failure }
         if printer.undecoded > 0 { throw Failure.failed("\(CommandSupport.count(printer.undecoded, "record")) could not be decoded") }
     }
 
+    static let processingTimeoutMs: Int32 = 300_000
     private static let clientID: String = "needletail-consume"
 
-    /// The partitions to read, and where `--until` stops them.
-    private func locate(_ names: [String]) throws -> (places: [TopicPartition], limits: [TopicPartition: Offset]) {
+    /// The partitions to read, where `--until` stops them, and what may stop them earlier.
+    private func locate(_ names: [String]) throws -> (
+        places: [TopicPartition], limits: [TopicPartition: Offset], transactions: OpenTransactions?
+    ) {
         let session = try AdminSession(connection, clientID: Self.clientID, acceptsStaleMetadata: false)
         // A topic that was just created may not be known everywhere yet.
         for attempt in 1... {
@@ -136,7 +141,9 @@ struct ConsumeCommand: ParsableCommand {
         let places = try names.flatMap { try partitions(of: $0, in: session.view) }
         if case .offset(let offset) = until, offset >= 1_000_000_000_000 { complain("warning: --until \(offset) means an offset; for a time, use time:\(offset)") }
         let logs = try until.map { try OffsetOperations(session).locate($0, in: places) } ?? []
-        return (places, logs.reduce(into: [:]) { $0[$1.place] = Offset($1.offset) })
+        let limits: [TopicPartition: Offset] = logs.reduce(into: [:]) { $0[$1.place] = Offset($1.offset) }
+        let stopsAtTransactions: Bool = !follow && !uncommitted && (start != .end || group != nil)
+        return (places, limits, stopsAtTransactions ? try OpenTransactions(in: places, before: limits, session) : nil)
     }
 
     func partitions(of topic: String, in view: ClusterView) throws -> [TopicPartition] {

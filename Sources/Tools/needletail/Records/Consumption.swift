@@ -15,13 +15,19 @@ final class Consumption {
     private let driver: SocketDriver<ConsumerSession>
     private let printer: RecordPrinter
     private let options: ConsumeCommand
+    private let transactions: OpenTransactions?
+    private var hasSkipped: Bool = false
     private var failures: [TopicPartition: ClientError] = [:]
     private var idleWarningAt: Instant?
     /// An outage costs no time while the reader pauses.
     private var lastBlockedAt: Instant = now()
     private var unavailable: Set<TopicPartition> = []
 
-    init(_ session: ConsumerSession, tls: TLSContext?, _ printer: RecordPrinter, _ options: ConsumeCommand) {
+    init(
+        _ session: ConsumerSession, tls: TLSContext?, _ printer: RecordPrinter, _ options: ConsumeCommand,
+        _ transactions: OpenTransactions?
+    ) {
+        self.transactions = transactions
         (self.session, driver, self.printer, self.options) = (
             session, SocketDriver([session], tls: tls), printer, options
         )
@@ -34,6 +40,9 @@ final class Consumption {
 
     private func consume() throws {
         let outcome = Result { try read() }
+        let isComplete: Bool = session.isFinished && !printer.isStopped
+        let unreached: [String] =
+            isComplete ? transactions?.problems { session.partitions.position(of: $0)?.offset } ?? [] : []
         finishOutput()
         let isHurried = driver.isInterrupted || (try? outcome.get()) == nil
         let interrupts = driver.interruptCount
@@ -46,24 +55,40 @@ final class Consumption {
         }
         try outcome.get()
         try handleReports()
-        if printer.output.isClosed, printer.hasConfirmed, options.group != nil {
+        if printer.unreadCount > 0 {
+            complain(
+                "warning: the reader of standard output has not taken \(count(printer.unreadCount, "record")); group \(group) will read them again"
+            )
+        }
+        if printer.output.isClosed, printer.printed > printer.unreadCount, options.group != nil {
             complain(
                 "warning: standard output was closed; group \(group) has committed records that its reader may not have processed"
             )
         }
+        for problem in unreached { complain("error: \(problem)") }
         for (place, error) in failures.sorted(by: { $0.key < $1.key }) {
             complain("error: \(place): \(explain(error, in: place.topic))")
         }
         if let problem = printer.output.problem {
             throw Failure.failed("cannot write to standard output: \(problem)")
         }
-        if printer.output.pendingCount > 0 {
+        let hasPartialRecord: Bool = printer.output.pendingCount > 0 && !printer.output.isClosed
+        if hasPartialRecord {
             complain(
                 "error: standard output took only a part of the last record, which does not count as read")
         }
-        if !failures.isEmpty || printer.output.pendingCount > 0 { throw ExitCode.failure }
-        if driver.isInterrupted, !options.follow, !printer.isStopped, !session.isFinished {
+        if !failures.isEmpty || !unreached.isEmpty || hasPartialRecord { throw ExitCode.failure }
+        // An interrupt is how a follower ends, whatever it has reported on the way.
+        if driver.isInterrupted, options.follow { return }
+        if hasSkipped {
+            throw Failure.failed("some records were no longer in the log, and were not read")
+        }
+        let isAbandoned: Bool = printer.unreadCount > 0 && !printer.output.isClosed
+        if driver.isInterrupted, isAbandoned || !printer.isStopped && !session.isFinished {
             throw ExitCode(130)
+        }
+        if isAbandoned {
+            throw Failure.failed("the reader of standard output has taken nothing for 5 minutes")
         }
     }
 
@@ -72,15 +97,21 @@ final class Consumption {
             let hasMore: Bool
             do { hasMore = try printer.print(from: session) } catch { return try handle(error) }
             var isReady = hasMore
-            if printer.isBlocked { session.endWait(at: nil) } else { session.wait { isReady = true } }
+            let isPaused: Bool = printer.isPaused
+            if printer.isBlocked || isPaused {
+                session.endWait(at: nil)
+            } else {
+                session.wait { isReady = true }
+            }
             driver.with(0) { _, _ in }
             try handleReports()
             if printer.isStopped || (options.follow ? !failures.isEmpty : session.isFinished) { return }
             if printer.isBlocked {
-                driver.awaitingOutput { driver.turn() }
+                driver.awaitingOutput { driver.turn(until: printer.nextPoll) }
                 lastBlockedAt = now()
             } else {
-                driver.turn(until: isReady ? now() : .distantFuture)
+                driver.turn(until: isReady ? now() : printer.nextPoll)
+                if isPaused { lastBlockedAt = now() }
             }
             try driver.requireAccess(session.cluster)
             try handleReports()
@@ -97,9 +128,18 @@ final class Consumption {
             driver.awaitingOutput { driver.turn(until: deadline) }
         }
         // The reader could take a part of a record for all of it.
-        guard printer.output.pendingCount > 0 else { return }
-        printer.output.makeRoom()
-        printer.writePending(of: session)
+        if printer.output.pendingCount > 0 {
+            printer.output.makeRoom()
+            printer.writePending(of: session)
+        }
+        while printer.unreadCount > 0, !printer.output.isClosed, now() < deadline,
+            now().milliseconds(since: printer.readerMovedAt) < ConsumeCommand.processingTimeoutMs
+        {
+            if driver.isInterrupted { deadline = min(deadline, now().adding(milliseconds: Self.graceMs)) }
+            driver.turn(until: printer.nextPoll)
+            printer.writePending(of: session)
+        }
+        printer.commitTaken(in: session)
     }
 
     private func checkAssignment() {
@@ -148,9 +188,11 @@ final class Consumption {
             complain("warning: topic \(name) was re-created; reading it from the beginning")
             _ = try options.partitions(of: name, in: session.cluster.view)
         case .offsetGone(let place, _) where options.group == nil:
+            hasSkipped = true
             complain(
                 "warning: \(place): the next offset is no longer in the log; continuing from the log's start")
         case .offsetGone(let place, let offset):
+            hasSkipped = true
             complain(
                 "warning: \(place): the next offset of group \(group), \(offset), is not in the log; continuing from the log's start, which skips or repeats records"
             )
