@@ -76,6 +76,12 @@ struct QueueCreate: ParsableCommand {
             throw Failure.failed("group \(group): \(problem)")
         }
         let isNew = try createTopic(queues.session)
+        if !isNew, let maxAge {
+            let change: RetentionPreview.Changes = [
+                (TopicProperties.shareRetentionMaxMs.name, "\(maxAge.milliseconds)")
+            ]
+            try RetentionChange(of: topic, change, queues.session).confirm(isConfirmed: false)
+        }
         // Only --max-age can shorten the retention of existing records.
         if isNew || maxAge == nil { try connection.target().allowAdditions() }
         if let problem = try letters.create(for: topic, queues) { throw Failure.failed(problem) }
@@ -104,12 +110,28 @@ struct QueueCreate: ParsableCommand {
         switch ErrorCode.of(result?.errorCode ?? -1) {
         case .none: return true
         case .topicAlreadyExists:
-            if partitions != nil || replicationFactor != nil || !config.isEmpty {
-                complain("note: topic \(topic) exists and was not changed; use 'needletail topic alter'")
-            }
-            return false
+            guard let option = try unmetOption(session) else { return false }
+            throw Failure.failed(
+                "topic \(topic) exists, and does not match \(option); nothing was changed. "
+                    + "Leave the option out, or use 'needletail topic alter' first")
         case let code: throw Failure.failed(topicProblem(topic, code, result?.errorMessage))
         }
+    }
+
+    private func unmetOption(_ session: AdminSession) throws -> String? {
+        let existing: [ClusterView.Partition] =
+            try session.refresh(topics: [topic]).topics[topic]?.partitions ?? []
+        // Another run has just created it, and this broker does not know it yet.
+        if existing.isEmpty { return nil }
+        if let partitions, existing.count != partitions { return "--partitions \(partitions)" }
+        if let replicationFactor, existing.contains(where: { $0.replicas.count < replicationFactor }) {
+            return "--replication-factor \(replicationFactor)"
+        }
+        if config.isEmpty { return nil }
+        let described: [DescribeConfigsResponse.DescribeConfigsResourceResult] = try session.configs(
+            AdminRequests.topicResource, topic)
+        return config.first { pair in !described.contains { $0.name == pair.name && $0.value == pair.value } }
+            .map { "--config \($0.name)=\($0.value)" }
     }
 
     private func holdBackRetention(_ queues: QueueSession) throws {
@@ -122,13 +144,9 @@ struct QueueCreate: ParsableCommand {
             try config.contains { $0.name == name } || queues.topicSetting(name, of: topic) != nil
         guard maxAge != nil || !isSet else { return }
         let value = "\(maxAge?.milliseconds ?? Self.defaultMaxAgeMs)"
-        let change = isSet ? try RetentionChange(of: topic, [(name, value)], queues.session) : nil
         let request = AdminRequests.alterTopicConfigs(topic, set: [(name, value)], delete: [])
         let response = try queues.session.call(request)
-        guard let refusal = response.responses.first(where: { $0.errorCode != 0 }) else {
-            change?.warn()
-            return
-        }
+        guard let refusal = response.responses.first(where: { $0.errorCode != 0 }) else { return }
         let problem = brokerProblem(
             .of(refusal.errorCode), refusal.errorMessage, needs: "alter-configs on the topic")
         if maxAge != nil { throw Failure.failed("cannot set \(name) on topic \(topic): \(problem)") }

@@ -102,7 +102,7 @@ def test_a_header_name_that_is_not_utf8_round_trips(cli, topic):
 
 
 def test_options_override_the_fields_of_json_records(broker, cli, topic):
-    create_topic(broker.bootstrap, topic, 2)
+    create_topic(broker.bootstrap, topic, 2, retention_ms=-1)
     record = {"value": "v", "partition": 9, "timestamp": "2026-01-01T13:00+01:00", "headers": [{"name": "own"}]}
     line = json.dumps(record)
     cli("produce", topic, "-f", "json", "--partition", 1, "--header", "added=1", stdin=line)

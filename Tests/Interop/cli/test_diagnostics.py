@@ -49,7 +49,7 @@ def test_only_a_stored_config_is_logged_as_stored(make_broker, validate_only):
 def test_a_misspelled_config_is_not_reported_as_deleted(broker, topic):
     create_topic(broker.bootstrap, topic, retention_ms=1000)
     done = needletail("topic", "alter", topic, "--delete-config", "retention.mss", "-b", broker.bootstrap)
-    assert (done.returncode, done.stdout) == (0, "") and "unknown topic config 'retention.mss'" in done.stderr
+    assert (done.returncode, done.stdout) == (1, "") and "unknown topic config 'retention.mss'" in done.stderr
 
 
 def test_a_bootstrap_address_may_name_its_listener(broker):

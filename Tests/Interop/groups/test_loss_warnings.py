@@ -89,7 +89,7 @@ def test_commands_report_records_that_were_deleted_before_a_group_read_them(cli,
         assert warnings(cli("group", command, "slow", "fast")) == [
             f"{topic}-0: offsets 2 to 5 were deleted before group slow committed them"
         ]
-    done = cli("consume", topic, "--group", "slow")
+    done = cli("consume", topic, "--group", "slow", code=1)
     assert done.stdout.split() == ["6", "7", "8", "9"]
     assert len(warnings(done)) == 1 and "group slow, 2, is not in the log" in done.stderr
     assert not warnings(cli("consume", topic, "--group", "slow")) + warnings(cli("group", "lag", "slow"))
@@ -128,16 +128,6 @@ def test_shorter_retention_warns_of_what_it_deletes(cli, topic):
     ]
     assert "that have no key" in change("cleanup.policy=compact")[0]
     assert warnings(cli("topic", "alter", topic, "--config", f"retention.ms={HOUR_MS}")) == [records]
-
-
-def test_producing_records_older_than_the_retention_warns(cli, topic):
-    def produce(age_ms, *options):
-        line = f'{{"value":"v","timestamp":{now_ms() - age_ms}}}\n'
-        return warnings(cli("produce", topic, "--format", "json", *options, stdin=line))
-
-    month_ms = 30 * 24 * HOUR_MS
-    assert "older than retention.ms=604800000" in produce(month_ms)[0]
-    assert produce(HOUR_MS) == produce(month_ms, "--ignore", "timestamp") == []
 
 
 def test_consume_warns_if_the_reader_of_committed_records_exits(cluster, cli, topic):

@@ -98,7 +98,8 @@ class Commands:
         return sorted(found, key=lambda record: (record["partition"], record["offset"]))
 
     def write(self, topic: str, *records: dict[str, Any]) -> None:
-        self("produce", topic, "--format", "json", stdin="".join(json.dumps(record) + "\n" for record in records))
+        lines = "".join(json.dumps(record) + "\n" for record in records)
+        self("produce", topic, "--format", "json", "--allow-expired", stdin=lines)
 
     @contextlib.contextmanager
     def follow(self, path: Path, *arguments: object) -> Iterator[Follower]:

@@ -2,7 +2,7 @@ package import Client
 package import ClientSessions
 import Glibc
 package import TLS
-import Vocabulary
+package import Vocabulary
 
 /// Reads lines as fast as the producer takes them, until both are done.
 package final class ProduceLoop {
@@ -12,6 +12,8 @@ package final class ProduceLoop {
     package let session: ProducerSession
     package let topic: String
     package private(set) var input: RecordInput
+    /// Returns the reason why a record must not be sent, given the current time.
+    package var check: ((RecordToSend, Timestamp) -> String?)?
     private let explain: (ClientError) -> String
     private var waiting: RecordToSend?  // Read, not yet accepted.
     private var accepted = 0
@@ -49,6 +51,18 @@ package final class ProduceLoop {
     /// A broker refused the handshake or the credentials, or the client lacks a permission. Retrying does not help.
     private var isRefused: Bool { isUnauthorized || cannotConnect }
     private var cannotConnect: Bool { driver.handshakeFailure != nil || session.cluster.authenticationFailure != nil }
+
+    /// Waits for the first record, which `sendInput` then sends. Nil if the input ends first, or after an interrupt.
+    package func peek() -> RecordToSend? {
+        defer { setWatching(false) }
+        setWatching(true)
+        while waiting == nil, !input.lines.isAtEnd, !driver.isInterrupted {
+            if isWatching { driver.turn() }
+            if !isWatching || driver.readable.contains(0) { input.fill(isInterrupted: driver.isInterrupted) }
+            waiting = input.next(at: wallClock())
+        }
+        return waiting
+    }
 
     /// Sends standard input and waits for the delivery reports. The topic's partitions must be known.
     package func sendInput() throws(SendError) {
@@ -108,6 +122,8 @@ package final class ProduceLoop {
             if record.partition ?? 0 >= partitionCount {
                 guard input.partition == nil, let partition = record.partition else { throw .unknownPartition(record.partition ?? -1) }
                 input.rejectLine("topic \(topic) has no partition \(partition), only \(partitionCount) in all; add partitions, or pass --ignore partition")
+            } else if let problem = check?(record, time) {
+                input.rejectLine(problem)
             } else {
                 let tag = RecordTag(number: input.lines.number, byteCount: (record.key?.count ?? 0) + (record.value?.count ?? 0))
                 guard session.append(record, to: topic, from: nil, tag: tag, at: instant) else { return true }

@@ -6,6 +6,8 @@ package struct RecordInput {
     package private(set) var lines: LineReader
     package private(set) var badLines = 0
     package let rejects: RejectedLines?
+    /// The line of the first record.
+    package private(set) var firstLine: [UInt8]?
     private let parser: any RecordParser
     private let headers: [RecordToSend.Header]
     /// Replaces each record's own partition.
@@ -39,6 +41,7 @@ package struct RecordInput {
                     rejects?.finish(lines.number, isRejected: false)
                     continue
                 }
+                if firstLine == nil { firstLine = Array(line) }
                 record.headers = record.headers.isEmpty ? headers : record.headers + headers
                 record.partition = partition ?? record.partition
                 warnIfSeconds(record.timestamp)

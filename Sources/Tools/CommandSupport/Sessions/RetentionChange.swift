@@ -1,78 +1,103 @@
-import ArgumentParser
+package import Admin
 import Client
 import ClientRuntime
 import Vocabulary
 
-/// Warns if a change of a topic's configs lets the broker delete records that are still needed.
-/// Create it before the change, because retention may run at once, and call `warn` after it.
+/// Says which records a change of configs lets the brokers delete. Use it before the change.
 package struct RetentionChange {
-    private let topic: String
-    private let changes: [(name: String, value: String?)]
-    private let session: AdminSession
-    private let before: TopicRetention
-    private let unread: TopicBacklogs
+    private static let warningsMax: Int = 20
 
-    /// Nil if the changes do not concern retention, or the user may not read the topic's configs.
-    /// - Parameter changes: a nil value removes the stored one.
-    package init?(of topic: String, _ changes: [(name: String, value: String?)], _ session: AdminSession)
+    private let session: AdminSession
+    private var warnings: [String] = []
+    private var needsConsent: Bool = false
+
+    package init(of topic: String, _ changes: RetentionPreview.Changes, _ session: AdminSession) throws {
+        try self.init(changes, at: .topic, topics: [topic], session)
+    }
+
+    /// For the defaults of one broker or all, which apply to every topic without a value of its own.
+    package init(
+        ofDefaults changes: RetentionPreview.Changes, at level: RetentionPreview.Level,
+        _ session: AdminSession
+    )
         throws
     {
-        guard changes.contains(where: { TopicRetention.names.contains($0.name) }) else { return nil }
-        // Reports an unreachable cluster, which the next call would ignore.
-        _ = try session.refresh(topics: [topic])
-        let retention = TopicRetention(of: topic, session)
-        if session.isInterrupted { throw ExitCode(130) }
-        guard let retention else { return nil }
-        (self.topic, self.changes, self.session) = (topic, changes, session)
-        before = retention
-        unread = try TopicBacklogs(of: [topic], session)
+        try self.init(changes, at: level, topics: nil, session)
     }
 
-    package func warn() {
-        guard var after = TopicRetention(of: topic, session) else { return }
-        // A dry run has not stored the new values.
-        for change in changes {
-            if let value = change.value { after.set(change.name, to: value) }
+    private init(
+        _ changes: RetentionPreview.Changes, at level: RetentionPreview.Level, topics: [String]?,
+        _ session: AdminSession
+    ) throws {
+        self.session = session
+        guard RetentionPreview.isNeeded(for: changes, at: level) else { return }
+        let view: ClusterView = try session.refresh(topics: topics)
+        let names: [String] = topics ?? view.sortedTopics.filter { !$0.topic.isInternal }.map(\.name)
+        let preview: RetentionPreview = try RetentionPreview(of: changes, at: level, topics: names, session)
+        // A person may have mistyped a limit, as in retention.ms=7.
+        if !preview.setsOnlyLimits || Confirmation.isAttended {
+            warnings = try preview.losses(at: wallClock(), partitions: view.partitions(of:))
         }
-        if after.compacts, !before.compacts, hasRecords {
-            complain(
-                "warning: compaction deletes the records of \(topic) that have no key, and all but the latest of each key"
-            )
-        }
-        if before.isTiered, !after.isTiered, !before.compacts {
-            complain(
-                "warning: turning tiering off deletes the records of \(topic) that are only in remote storage"
-            )
-        }
-        if after.bytes < before.bytes {
-            for backlog in unread.backlogs() {
-                complain("warning: above retention.bytes=\(after.bytes), \(topic) can lose \(backlog)")
+        warnings += try unreadRecords(in: preview.topics)
+        needsConsent = preview.removesValue && !warnings.isEmpty
+        for topic in preview.topics
+        where topic.before.isTiered && !topic.after.isTiered && !topic.before.compacts {
+            guard changes.contains(where: { $0.name == "remote.storage.enable" && $0.value != nil }) else {
+                break
             }
+            warnings.append(
+                "turning tiering off deletes the records of \(topic.name) that are only in remote storage")
         }
-        var expired: [TopicBacklogs.Backlog] = []
-        if after.ageMs < before.ageMs { expired += backlogs(olderThanMs: after.ageMs).filter { !$0.isQueue } }
-        if after.taskAgeMs < before.taskAgeMs {
-            expired += backlogs(olderThanMs: after.taskAgeMs).filter(\.isQueue)
-        }
-        for backlog in expired { complain("warning: the shorter retention of \(topic) deletes \(backlog)") }
     }
 
-    private var hasRecords: Bool {
-        let places = session.view.partitions(of: topic)
-        return offsets(at: -2, places) != offsets(at: -1, places)
-    }
-
-    private func backlogs(olderThanMs age: Int64) -> [TopicBacklogs.Backlog] {
-        let ends = offsets(at: -1, unread.places)
-        let firstKept = offsets(at: max(0, wallClock().milliseconds - age), unread.places)
-        return unread.backlogs(before: firstKept.merging(ends) { $0 < 0 ? $1 : min($0, $1) })
-    }
-
-    private func offsets(at timestamp: Int64, _ places: [TopicPartition]) -> [TopicPartition: Int64] {
-        session.outageTimeoutMs = TopicBacklogs.timeoutMs
-        defer { session.outageTimeoutMs = nil }
-        return ((try? OffsetLookup(session).offsets(at: timestamp, places)) ?? [:]).compactMapValues {
-            try? $0.get()
+    /// Prints the warnings, and asks a person who has typed the command. A script gets the values that it names, but
+    /// needs `--yes` to lose records to a default.
+    /// - Parameter isConfirmed: by `--yes`, or because the command is a dry run.
+    package func confirm(isConfirmed: Bool) throws {
+        for warning in warnings.prefix(Self.warningsMax) { complain("warning: \(warning)") }
+        if warnings.count > Self.warningsMax {
+            complain("warning: and \(warnings.count - Self.warningsMax) more")
         }
+        if warnings.isEmpty || isConfirmed { return }
+        if Confirmation.isAttended, Confirmation.showsErrors {
+            return try session.confirm("This change deletes records")
+        }
+        guard needsConsent else { return }
+        throw Failure.failed(
+            "nothing was changed, because the default that would apply deletes records; set a value instead, or pass --yes"
+        )
+    }
+
+    private func unreadRecords(in topics: [RetentionPreview.Topic]) throws -> [String] {
+        let shorter: [RetentionPreview.Topic] = topics.filter {
+            $0.after.bytes < $0.before.bytes || $0.after.ageMs < $0.before.ageMs
+                || $0.after.taskAgeMs < $0.before.taskAgeMs
+        }
+        if shorter.isEmpty { return [] }
+        let unread: TopicBacklogs = try TopicBacklogs(of: shorter.map(\.name), session)
+        let contents: LogContents = try LogContents(of: unread.places, session)
+        let all: [TopicBacklogs.Backlog] = unread.backlogs()
+        var found: [String] = []
+        for topic in shorter where all.contains(where: { $0.topic == topic.name }) {
+            func backlogs(olderThanMs age: Int64) throws -> [TopicBacklogs.Backlog] {
+                let places: [TopicPartition] = session.view.partitions(of: topic.name)
+                return unread.backlogs(
+                    before: try contents.firstOffsets(of: places, since: wallClock().milliseconds - age))
+            }
+            if topic.after.bytes < topic.before.bytes {
+                found += all.filter { $0.topic == topic.name }.map {
+                    "above retention.bytes=\(topic.after.bytes), \(topic.name) can lose \($0)"
+                }
+            }
+            var expired: [TopicBacklogs.Backlog] = []
+            if topic.after.ageMs < topic.before.ageMs {
+                expired += try backlogs(olderThanMs: topic.after.ageMs).filter { !$0.isQueue }
+            }
+            if topic.after.taskAgeMs < topic.before.taskAgeMs {
+                expired += try backlogs(olderThanMs: topic.after.taskAgeMs).filter(\.isQueue)
+            }
+            found += expired.map { "the shorter retention of \(topic.name) deletes \($0)" }
+        }
+        return found
     }
 }

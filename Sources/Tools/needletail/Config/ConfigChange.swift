@@ -15,8 +15,11 @@ struct ConfigSet: ParsableCommand {
             The values are stored in the cluster metadata, win over the configuration files, and survive restarts. \
             Log levels last until the broker restarts. All changes apply, or none.
 
+            Before a change of retention, the command says which records it deletes, and at a terminal asks for \
+            confirmation.
+
             Examples:
-              needletail config set --cluster min.insync.replicas=2 log.retention.ms=86400000
+              needletail config set --cluster min.insync.replicas=2 log.retention.ms=30d
               needletail config set --broker 1 --from-file new-keystore.properties
               needletail config set --group billing consumer.session.timeout.ms=60000
               needletail config set --loggers 1 root=debug
@@ -77,7 +80,8 @@ struct ConfigUnset: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "unset", abstract: "Remove values that were set while the cluster ran.",
         discussion: """
-            The next source applies again: the cluster default, the configuration file, or the built-in default.
+            The next source applies again: the cluster default, the configuration file, or the built-in default. \
+            If that deletes records, the command asks for confirmation, and in a script needs --yes.
 
             Examples:
               needletail config unset --broker 1 max.connections
@@ -102,6 +106,7 @@ struct ConfigUnset: ParsableCommand {
 
 struct ConfigChangeOptions: ParsableArguments {
     @Flag(help: "Validate the changes without applying them.") var dryRun: Bool = false
+    @Flag(help: "Confirm a change that deletes records.") var yes: Bool = false
     @Flag(help: "Print the changes as JSON.") var json: Bool = false
     @OptionGroup var connection: QuorumConnectionOptions
 
@@ -115,9 +120,8 @@ struct ConfigChangeOptions: ParsableArguments {
         }
         let session = try ConfigSession(connection)
         try refuseUnknown(changes.filter { $0.value == nil }.map(\.name), target, session)
-        let retention = try session.retentionChange(target, changes)
+        try session.retentionChange(target, changes)?.confirm(isConfirmed: yes || dryRun)
         try session.alter(target, changes, validatesOnly: dryRun)
-        retention?.warn()
         session.warnOfMinimumISR(
             in: changes.compactMap { ConfigPair(argument: "\($0.name)=\($0.value ?? "")") }, target)
         for (name, value) in changes where value != nil {

@@ -57,12 +57,20 @@ struct ConfigSession {
         }
     }
 
-    /// Nil unless the changes concern a topic's retention. A controller listener does not serve groups.
+    /// Nil for a resource without records. A controller listener does not serve topics or groups.
     func retentionChange(_ target: ConfigTarget, _ changes: [(name: String, value: String?)]) throws
         -> RetentionChange?
     {
-        guard case .topic(let name) = target, !session.usesControllers else { return nil }
-        return try RetentionChange(of: name, changes, session)
+        if session.usesControllers { return nil }
+        switch target {
+        case .topic(let name): return try RetentionChange(of: name, changes, session)
+        case .cluster: return try RetentionChange(ofDefaults: changes, at: .cluster, session)
+        case .broker(let id):
+            guard RetentionPreview.isNeeded(for: changes, at: .broker(BrokerID(id))) else { return nil }
+            _ = try destination(of: target)
+            return try RetentionChange(ofDefaults: changes, at: .broker(BrokerID(id)), session)
+        case .group, .loggers: return nil
+        }
     }
 
     func warnOfMinimumISR(in pairs: [ConfigPair], _ target: ConfigTarget) {

@@ -1,3 +1,4 @@
+import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
@@ -114,7 +115,7 @@ struct LogReplay: ParsableCommand {
             return complain("warning: cannot check the records' age against retention.ms of \(topic)")
         }
         // Consumers need some time to read them.
-        guard retention.keepsProducerTimestamps, retention.ageMs < .max,
+        guard retention.newRecordAgeMs < .max,
             wallClock().milliseconds - oldest > retention.ageMs / 10 * 9
         else { return }
         throw Failure.failed(

@@ -18,7 +18,9 @@ struct ProduceCommand: ParsableCommand {
             partitions only with partitioner=murmur2_random.
 
             With --format json, each line is an object as 'consume --format json' prints it. It needs value or \
-            valueBase64, and may have key, keyBase64, headers, timestamp and partition.
+            valueBase64, and may have key, keyBase64, headers, timestamp and partition. A record whose timestamp \
+            is beyond the topic's retention is not sent. For a copy, first create the topic with the partitions and \
+            the retention of the original.
 
             With --acks all, the producer is idempotent, so retries do not duplicate or reorder records. \
             Prints a summary to standard error, and exits with 1 if any record was not delivered.
@@ -30,6 +32,8 @@ struct ProduceCommand: ParsableCommand {
               needletail produce orders --value-subject orders-value < orders.jsonl
               needletail consume orders --format json | needletail produce orders-copy --format json
             """)
+
+    static let clientID: String = "needletail-produce"
 
     @Argument(help: "The topic.") var topic: String
     @OptionGroup var connection: ConnectionOptions
@@ -73,21 +77,20 @@ struct ProduceCommand: ParsableCommand {
         settings.lingerMs = lingerMs
         settings.deliveryTimeoutMs = deliveryTimeout
         settings.seed = UInt64(truncatingIfNeeded: wallClock().milliseconds)
-        var cluster = try connection.settings(clientID: "needletail-produce")
+        var cluster = try connection.settings(clientID: Self.clientID)
         cluster.allowsTopicCreation = true
         cluster.confirmationTimeoutMs = deliveryTimeout
         try connection.target().allow(.change)
         let parser = try encoding.wrap(input.parser, topic: topic, connection)
-        let timestamps = input.format == .json ? TimestampWatch(parser) : nil
+        let copy: CopyCheck? = input.format == .json ? try CopyCheck(self) : nil
         let rejected: RejectedLines?
         do { rejected = try rejects.map(RejectedLines.init) } catch { throw Failure.failed(error.message) }
         let records = RecordInput(
-            lines: input.lines, parser: timestamps ?? parser,
+            lines: input.lines, parser: parser,
             headers: header.map { .init(key: $0.name, value: Array($0.value.utf8)) }, partition: partition, rejects: rejected)
         let loop = ProduceLoop(
             ProducerSession(cluster: cluster, settings), tls: try connection.config.load().kafkaTLS,
             topic: topic, input: records, explain: ProduceLoop.explain)
-        try loop.run(isAcknowledged: acks != .none, quiet: quiet)
-        try timestamps?.warnIfExpired(in: topic, connection)
+        try loop.run(isAcknowledged: acks != .none, quiet: quiet, copy: copy)
     }
 }

@@ -19,6 +19,8 @@ struct ProduceInputOptions: ParsableArguments {
         false
     @Option(help: ArgumentHelp("Ignore this field of the JSON records. May be repeated.", valueName: "field"))
     var ignore: [Field] = []
+    @Flag(help: "Send JSON records even if retention deletes them at once because of their timestamps.")
+    var allowExpired: Bool = false
 
     func validate() throws {
         if keySeparator == "" { throw ValidationError("--key-separator must not be empty.") }
@@ -29,6 +31,7 @@ struct ProduceInputOptions: ParsableArguments {
             throw ValidationError("--key-separator, --null and --raw do not apply to --format json.")
         }
         if format == .text, !ignore.isEmpty { throw ValidationError("--ignore requires --format json.") }
+        if format == .text, allowExpired { throw ValidationError("--allow-expired requires --format json.") }
     }
 
     var lines: LineReader { LineReader(isRaw: raw) }

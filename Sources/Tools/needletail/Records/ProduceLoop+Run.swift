@@ -10,8 +10,16 @@ extension ProduceLoop {
     private static let placeTimeoutMs: Int64 = 10_000
 
     /// - Parameter isAcknowledged: whether the broker responds to Produce requests.
-    func run(isAcknowledged: Bool, quiet: Bool) throws {
+    /// - Parameter copy: for input in JSON.
+    func run(isAcknowledged: Bool, quiet: Bool, copy: CopyCheck?) throws {
+        let first: RecordToSend? = copy == nil ? nil : peek()
+        let source: String? = input.firstLine.flatMap(CopyCheck.source)
+        if let first, let source { try copy?.requirePartitions(for: first, of: source) }
         try waitForTopic()
+        if let first, source != nil, let problem = copy?.expiryProblem(of: first, at: wallClock()) {
+            throw Failure.failed("nothing was sent, because of the first record: \(problem)")
+        }
+        check = copy?.expiryProblem
         do { try sendInput() } catch {
             switch error {
             case .unknownPartition(let partition):

@@ -14,7 +14,11 @@ struct TopicAlter: ParsableCommand {
         commandName: "alter", abstract: "Change a topic's configuration, partition count or replication factor.",
         discussion: """
             Other configs keep their values. The partition count can only increase. Existing records are \
-            not moved, so a key may map to a different partition afterwards.
+            not moved, so a key may map to a different partition afterwards. A compacted topic with records needs \
+            --yes for that, because a tombstone in the new partition never removes the value in the old one.
+
+            Before a change of retention, the command says which records it deletes, and at a terminal asks for \
+            confirmation. In a script, a --delete-config that deletes records needs --yes.
 
             --replication-factor keeps the leaders, spreads the replicas over racks and brokers, and waits until \
             they are copied. If you interrupt it, run it again.
@@ -37,6 +41,7 @@ struct TopicAlter: ParsableCommand {
     var deleteConfig: [String] = []
     @Option(name: .shortAndLong, help: "The new total number of partitions.") var partitions: Int32?
     @Option(name: .shortAndLong, help: "The new number of replicas per partition.") var replicationFactor: Int16?
+    @Flag(help: "Confirm a change that deletes records, or adds partitions to a compacted topic.") var yes: Bool = false
     @OptionGroup(title: "With --replication-factor") var moves: MoveOptions
 
     func validate() throws {
@@ -53,45 +58,58 @@ struct TopicAlter: ParsableCommand {
 
     func run() throws {
         let session = try AdminSession(connection)
-        if !config.isEmpty || !deleteConfig.isEmpty {
-            let changes: [(name: String, value: String?)] = config.map { ($0.name, $0.value) } + deleteConfig.map { ($0, nil) }
-            ConfigAdvice.warnOfMissingUnits(in: config)
-            let retention = try RetentionChange(of: name, changes, session)
+        let changes: RetentionPreview.Changes = config.map { ($0.name, $0.value) } + deleteConfig.map { ($0, nil) }
+        ConfigAdvice.warnOfMissingUnits(in: config)
+        try requireKnownDeletions(session)
+        if let partitions { try checkGrowth(to: partitions, with: changes, session) }
+        let watch: MoveWatch? = try replicationFactor.map { try planReplicationFactor(Int32($0), session) }
+        if !changes.isEmpty {
+            try RetentionChange(of: name, changes, session).confirm(isConfirmed: yes)
             let request = AdminRequests.alterTopicConfigs(
                 name, set: config.map { ($0.name, $0.value) }, delete: deleteConfig)
             let response = try session.call(request)
             for answer in response.responses { try check(answer.errorCode, answer.errorMessage) }
             for pair in config { print("\(name): \(pair.name)=\(pair.value)") }
-            retention?.warn()
+            for key in deleteConfig { print("\(name): \(key) reset to its default") }
             if replicationFactor == nil { ConfigAdvice.warnOfMinimumISR(in: config, of: name, session) }
-            if !deleteConfig.isEmpty { try reportDeletions(session) }
         }
         if let partitions {
             let response = try session.call(AdminRequests.createPartitions(name, count: partitions))
             for answer in response.results { try check(answer.errorCode, answer.errorMessage) }
             print("\(name): \(count(Int(partitions), "partition"))")
         }
-        if let replicationFactor { try setReplicationFactor(to: Int(replicationFactor), session) }
-    }
-
-    private func setReplicationFactor(to factor: Int, _ session: AdminSession) throws {
-        _ = try OffsetLookup(session).partitions(of: [name], numbers: [])
-        let watch = try MoveWatch(.replicationFactor(topic: name, Int32(factor)), moves, session, connection)
+        guard let watch, let replicationFactor else { return }
         if moves.dryRun { return watch.printPlan() }
         try watch.run()
-        print("\(name): replication factor \(factor)")
+        print("\(name): replication factor \(replicationFactor)")
     }
 
-    /// Like Kafka, the broker accepts the deletion of any name, so a typo needs a warning.
-    private func reportDeletions(_ session: AdminSession) throws {
+    private func planReplicationFactor(_ factor: Int32, _ session: AdminSession) throws -> MoveWatch {
+        _ = try OffsetLookup(session).partitions(of: [name], numbers: [])
+        return try MoveWatch(.replicationFactor(topic: name, factor), moves, session, connection)
+    }
+
+    private func checkGrowth(to total: Int32, with changes: RetentionPreview.Changes, _ session: AdminSession) throws {
+        let places: [TopicPartition] = try session.refresh(topics: [name]).partitions(of: name)
+        let risk: String? = yes ? nil : try session.riskOfAddingPartitions(to: name, with: places, changing: changes)
+        if risk == nil, changes.isEmpty { return }
+        // A refused count must not leave the configs changed, or be confirmed in vain.
+        var request: CreatePartitionsRequest = AdminRequests.createPartitions(name, count: total)
+        request.validateOnly = true
+        for result in try session.call(request).results { try check(result.errorCode, result.errorMessage) }
+        guard let risk else { return }
+        throw Failure.failed(
+            "nothing was changed, because \(risk). Copy the records to a new topic with 'produce --format json "
+                + "--ignore partition', or pass --yes")
+    }
+
+    /// Like Kafka, the broker accepts the deletion of any name, so a typo would look like a success.
+    private func requireKnownDeletions(_ session: AdminSession) throws {
+        if deleteConfig.isEmpty { return }
         let response = try session.call(AdminRequests.describeTopicConfigs([name]))
         let known = response.results.flatMap(\.configs).map(\.name)
-        for key in deleteConfig {
-            if known.isEmpty || known.contains(key) || ConfigCatalogue.topic.unlistedNames.contains(key) {
-                print("\(name): \(key) reset to its default")
-            } else {
-                complain("warning: unknown topic config '\(key)'\(ConfigCatalogue.topic.suggestion(for: key))")
-            }
+        for key in deleteConfig where !known.isEmpty && !known.contains(key) && !ConfigCatalogue.topic.unlistedNames.contains(key) {
+            throw Failure.failed("unknown topic config '\(key)'; nothing was changed\(ConfigCatalogue.topic.suggestion(for: key))")
         }
     }
 

@@ -97,8 +97,8 @@ struct TopicTrim: ParsableCommand {
             policy.trimmingBlanks == "compact"
         else { return }
         throw Failure.failed(
-            "topic \(name) has cleanup.policy=compact, which keeps every key; set it to compact,delete to trim the topic"
-        )
+            "topic \(name) has cleanup.policy=compact, which keeps every key; to trim it, set "
+                + "cleanup.policy=compact,delete together with retention.ms=-1 and retention.bytes=-1")
     }
 
     /// Retries after a leader change. That is safe, because the offsets are absolute.

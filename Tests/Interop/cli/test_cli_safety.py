@@ -1,0 +1,206 @@
+"""A command destroys nothing by the way, and its exit code is 0 only if it has done everything."""
+
+import json
+import shlex
+import subprocess
+import threading
+from contextlib import closing
+
+import pytest
+
+from Support.broker import binary, eventually
+from Support.clients.commands import Commands, typed
+from Support.clients.librdkafka import Producer
+from Support.clients.share_workers import now_ms
+from Support.cluster import Cluster
+
+DAY_MS = 86_400_000
+PROPERTIES = {
+    "offsets.topic.num.partitions": 1,
+    "transaction.state.log.num.partitions": 1,
+    "share.coordinator.state.topic.num.partitions": 1,
+    "auto.create.topics.enable": "true",
+    "num.partitions": 1,
+    "log.retention.hours": 20 * 24,
+}
+
+
+@pytest.fixture(scope="module")
+def bootstrap(tmp_path_factory):
+    with closing(Cluster(tmp_path_factory.mktemp("safety"), 1, PROPERTIES)) as cluster:
+        yield cluster.start().servers[0].bootstrap
+        cluster.check_alive()
+
+
+@pytest.fixture
+def cli(bootstrap):
+    return Commands(bootstrap)
+
+
+def write_aged(cli, topic, *days):
+    cli.write(topic, *({"key": str(age), "value": "v", "timestamp": now_ms() - age * DAY_MS} for age in days))
+
+
+def own_configs(cli, topic):
+    (described,) = cli.objects("topic", "describe", topic)
+    return described["configs"]
+
+
+def member(bootstrap, topic, *options):
+    command = [binary(), "consume", topic, "--group", topic, "-b", bootstrap, *options]
+    return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0)
+
+
+@pytest.mark.parametrize(("total", "taken"), [(1000, 0), (1000, 10), (50_000, 12_345)])
+def test_a_group_continues_after_the_last_record_that_left_the_pipe(bootstrap, cli, topic, total, taken):
+    lines = [f"{number:07}\n" for number in range(total)]
+    cli("produce", topic, stdin="".join(lines))
+    with member(bootstrap, topic) as process:
+        # The next record is taken only in part.
+        remaining = taken * len(lines[0]) + 3
+        while remaining:
+            remaining -= len(process.stdout.read(remaining))
+        process.stdout.close()
+        assert process.wait(60) == 0 and b"will read them again" in process.stderr.read()
+    assert cli("consume", topic, "--group", topic).stdout == "".join(lines[taken:])
+
+
+def test_a_slow_readers_progress_is_committed_while_the_pipe_has_records(bootstrap, cli, topic):
+    cli("produce", topic, stdin="a\nb\nc\n")
+    with member(bootstrap, topic) as process:
+        try:
+            assert process.stdout.read(4) == b"a\nb\n"
+            eventually(lambda: [row["committed"] for row in cli.objects("group", "lag", topic)] == [2], 30)
+            assert process.poll() is None
+            assert process.stdout.read() == b"c\n" and process.wait(60) == 0
+        finally:
+            process.kill()
+    assert cli("consume", topic, "--group", topic).stdout == ""
+
+
+def test_consume_fails_if_an_open_transaction_hides_records(bootstrap, cli, topic):
+    cli("produce", topic, stdin="before\n")
+    producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": topic})
+    producer.init_transactions(30)
+    producer.begin_transaction()
+    producer.produce(topic, b"open")
+    assert producer.flush(30) == 0
+    cli("produce", topic, stdin="after\n")
+    for options in [], ["--group", topic]:
+        done = cli("consume", topic, *options, code=1)
+        assert done.stdout == "before\n" and "offsets 1 to 2 were not read" in done.stderr
+    assert cli("consume", topic, "--until", 1).stdout == cli("consume", topic, "--count", 1).stdout == "before\n"
+    assert cli("consume", topic, "--uncommitted").stdout == "before\nopen\nafter\n"
+    ending = threading.Timer(0.5, producer.commit_transaction, [30])
+    ending.start()
+    assert cli("consume", topic, "--group", topic).stdout == "open\nafter\n"
+    ending.join()
+
+
+@pytest.mark.parametrize("words", ["group reset {0} --export", "topic describe {0}"])
+def test_output_that_cannot_be_written_is_a_failure(bootstrap, cli, topic, words):
+    cli("produce", topic, stdin="a\n")
+    cli("consume", topic, "--group", topic)
+    with open("/dev/full", "wb") as full:
+        command = [binary(), *words.format(topic).split(), "-b", bootstrap]
+        done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, timeout=60, check=False)
+    assert done.returncode == 1 and b"no space left" in done.stderr
+
+
+def test_a_copy_into_too_few_partitions_sends_nothing(cli, topic):
+    copy = f"{topic}-copy"
+    cli("topic", "create", topic, "-p", 3)
+    cli.write(topic, *({"key": "\0", "value": str(number), "partition": number} for number in range(3)))
+    export = "".join(json.dumps(record) + "\n" for record in cli.records(topic))
+    load = ("produce", copy, "--format", "json")
+    assert f"topic create {copy} --partitions 3" in cli(*load, stdin=export, code=1).stderr
+    assert "--partitions N" in cli(*load, stdin=export.replace(topic, "elsewhere"), code=1).stderr
+    cli("topic", "create", copy, "-p", 2)
+    assert f"topic alter {copy} --partitions 3" in cli(*load, stdin=export, code=1).stderr
+    assert cli.records(copy) == []
+    cli(*load, "--ignore", "partition", stdin=export)
+    assert sorted(record["value"] for record in cli.records(copy)) == ["0", "1", "2"]
+
+
+def test_a_copy_does_not_strand_keys_in_a_larger_compacted_topic(cli, topic):
+    cli("produce", topic, "-K", ":", stdin="k:v\n")
+    cli("topic", "create", f"{topic}-copy", "-p", 4, "-c", "cleanup.policy=compact")
+    export = cli("consume", topic, "--format", "json").stdout
+    assert "is compacted" in cli("produce", f"{topic}-copy", "--format", "json", stdin=export, code=1).stderr
+
+
+def test_records_that_retention_would_delete_at_once_are_not_sent(cli, topic):
+    copy = f"{topic}-copy"
+    cli("topic", "create", topic, "-c", "retention.ms=-1")
+    write_aged(cli, topic, 30, 10)
+    export = cli("consume", topic, "--format", "json").stdout
+    error = cli("produce", copy, "--format", "json", stdin=export, code=1).stderr
+    assert f"older than retention.ms={20 * DAY_MS}" in error and cli.records(copy) == []
+    error = cli("produce", copy, "--format", "json", stdin="".join(export.splitlines(True)[::-1]), code=1).stderr
+    assert "line 2: its timestamp" in error and [record["key"] for record in cli.records(copy)] == ["10"]
+    cli("produce", copy, "--format", "json", "--ignore", "timestamp", stdin=export)
+    cli("topic", "create", f"{topic}-stamped", "-c", "message.timestamp.type=LogAppendTime")
+    cli("produce", f"{topic}-stamped", "--format", "json", stdin=export)
+
+
+def test_a_compacted_topic_with_records_grows_only_when_confirmed(cli, topic):
+    cli("topic", "create", topic, "-c", "cleanup.policy=compact")
+    cli("topic", "alter", topic, "--partitions", 2)
+    write_aged(cli, topic, 0)
+    assert "tombstones" in cli("topic", "alter", topic, "-p", 3, "-c", "segment.ms=1d", code=1).stderr
+    assert own_configs(cli, topic) == {"cleanup.policy": "compact"}
+    cli("topic", "alter", topic, "--partitions", 3, "--yes")
+
+
+def test_a_refused_partition_count_changes_no_config(cli, topic):
+    cli("topic", "create", topic, "-p", 2)
+    cli("topic", "alter", topic, "-p", 1, "-c", "segment.ms=1d", code=1)
+    assert own_configs(cli, topic) == {}
+
+
+@pytest.mark.parametrize("config", ["retention.ms=-1", "cleanup.policy=compact"])
+def test_a_default_that_deletes_records_applies_only_when_confirmed(cli, topic, config):
+    name, value = config.split("=")
+    cli("topic", "create", topic, "-c", config)
+    write_aged(cli, topic, 30, 10)
+    for words in ("topic", "alter", topic, "--delete-config", name), ("config", "unset", "--topic", topic, name):
+        assert f"retention.ms={20 * DAY_MS} deletes up to 1 of the records" in cli(*words, code=1).stderr
+    assert own_configs(cli, topic) == {name: value}
+    cli("config", "unset", "--topic", topic, name, "--yes")
+    assert own_configs(cli, topic) == {}
+
+
+def test_a_default_that_deletes_nothing_needs_no_confirmation(cli, topic):
+    cli("topic", "create", topic, "-c", "retention.ms=-1")
+    write_aged(cli, topic, 10)
+    assert cli("topic", "alter", topic, "--delete-config", "retention.ms").stderr == ""
+
+
+def test_adding_delete_to_a_compacted_topic_asks_first(bootstrap, cli, topic):
+    cli("topic", "create", topic, "-c", "cleanup.policy=compact")
+    write_aged(cli, topic, 40, 30, 10)
+    line = f"{shlex.quote(str(binary()))} topic alter {topic} -c cleanup.policy=compact,delete -b {bootstrap}"
+    code, shown = typed(line, "n")
+    assert code == 1 and "deletes up to 2 of the records" in shown
+    assert own_configs(cli, topic) == {"cleanup.policy": "compact"}
+    code, shown = typed(f"{line} -c retention.ms=-1", "n")
+    assert code == 0 and "warning" not in shown
+    code, shown = typed(f"{line} -c retention.ms=7", "n")
+    assert code == 1 and "deletes up to 3 of the records" in shown
+
+
+@pytest.mark.parametrize("resource", ["--cluster", "--broker=1"])
+def test_a_shorter_default_names_the_topics_that_inherit_it(cli, topic, resource):
+    cli("topic", "create", f"{topic}-own", "-c", "retention.ms=9d")
+    for name in topic, f"{topic}-own":
+        write_aged(cli, name, 5, 0)
+    warnings = cli("config", "set", resource, "log.retention.ms=1d", "--dry-run").stderr
+    assert f"deletes up to 1 of the records of {topic}\n" in warnings and f"{topic}-own" not in warnings
+
+
+def test_queue_create_refuses_options_that_an_existing_topic_does_not_meet(cli, topic):
+    create = ("queue", "create", topic, "-p", 2, "-c", "segment.ms=1d")
+    cli(*create)
+    cli(*create)
+    assert "--partitions 3" in cli("queue", "create", topic, "-p", 3, code=1).stderr
+    assert "retention.ms=-1" in cli("queue", "create", topic, "-c", "retention.ms=-1", code=1).stderr
