@@ -203,6 +203,18 @@ def test_a_broker_page_shows_disks_and_configuration(console, cluster):
 # --- topics ---
 
 
+def test_a_compacted_topic_with_records_grows_only_when_forced(console, cluster, topic):
+    cluster.create(topic, [[1]], {"cleanup.policy": "compact"})
+    produce(cluster, topic, [{"key": "k", "value": "v"}])
+    console.open(f"topics/{topic}")
+    console.click("Add partitions")
+    console.click("Add partitions")
+    expect(console.dialog.get_by_role("alert").last).to_contain_text("tombstones")
+    console.dialog.get_by_label("Force the change").check()
+    console.confirm("Add partitions")
+    expect(console.figure("Partitions")).to_have_text("2")
+
+
 def test_a_topic_is_created_altered_and_deleted(console, cluster, admin, topic):
     console.open("topics")
     console.click("Create topic")

@@ -53,6 +53,27 @@ def test_topics_are_created_paged_altered_and_deleted(cluster, api):
     assert api.send("GET", "topics/paged-1").error == (404, "UNKNOWN_TOPIC_OR_PARTITION")
 
 
+def test_a_change_that_loses_records_needs_force(cluster, api):
+    path, old = "topics/table", {"key": "k", "value": "v", "timestamp": 1_700_000_000_000}
+    api.call("POST", "topics", {"name": "table", "partitions": 1, "configs": {"cleanup.policy": "compact"}})
+    api.call("POST", f"{path}/records", old)
+    assert api.send("PATCH", path, {"partitions": 2}).error == (409, "TOPIC_COMPACTED")
+    for policy in "compact,delete", None:
+        assert api.send("PATCH", path, {"configs": {"cleanup.policy": policy}}).error == (409, "DELETES_RECORDS")
+    assert len(cluster.topics()["table"]) == 1
+    assert [config["value"] for config in api.items(f"{path}/configs", search="cleanup.policy")] == ["compact"]
+    api.call("PATCH", path, {"configs": {"cleanup.policy": "compact,delete", "retention.ms": -1}})
+    api.call("PATCH", path, {"partitions": 2, "force": True})
+    assert len(cluster.topics()["table"]) == 2
+
+
+def test_a_record_that_retention_would_delete_at_once_is_refused(cluster, api):
+    cluster.create("recent", [[1]])
+    body = {"records": [{"value": "new"}, {"value": "in seconds", "timestamp": int(time.time())}]}
+    assert api.send("POST", "topics/recent/records", body).error == (409, "RECORD_EXPIRED")
+    assert api.call("POST", "topics/recent/records", body | {"allowExpired": True})["items"][0]["offset"] == 0
+
+
 def test_produced_records_reach_a_kafka_client_in_its_own_partitions(cluster, api):
     api.call("POST", "topics", {"name": "written", "partitions": 6})
     binary = base64.b64encode(b"\xff\x00").decode()

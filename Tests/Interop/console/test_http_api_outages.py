@@ -88,4 +88,4 @@ def test_a_produce_that_fails_in_different_ways_reports_each(cluster, topic):
     records = [{"value": "x" * 1000, "partition": 0}, {"value": "x", "partition": 1}]
     response = api.send("POST", f"topics/{topic}/records", {"records": records})
     codes = [item["error"]["code"] for item in response.json["items"]]
-    assert response.status == 207 and codes[0] == "MESSAGE_TOO_LARGE" != codes[1]
+    assert response.error == (422, "INCOMPLETE") and codes[0] == "MESSAGE_TOO_LARGE" != codes[1]

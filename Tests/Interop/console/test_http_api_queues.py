@@ -50,7 +50,8 @@ class WebQueue(Queue):
 
     def web_redrive(self, broker=0, **body):
         response = self.send("POST", "redrive", body, broker)
-        assert response.status == 200, response.json
+        is_incomplete = response.json.get("skipped") and not body.get("dryRun")
+        assert response.error == ((422, "INCOMPLETE") if is_incomplete else (200, "")), response.json
         return response.json
 
     def write_letters(self, values, first=0, **changes):
@@ -193,7 +194,7 @@ def test_a_redrive_into_a_compacted_topic_needs_consent_and_an_error_keeps_the_r
     records = f"topics/{queue.name}/records"
     eventually(lambda: queue.apis[0].send("POST", records, {"value": "probe", "partition": 0}).status != 200)
     failed = queue.send("POST", "redrive", {})
-    assert (failed.status, failed.json["redriven"], failed.json["error"]["code"]) == (207, 0, "POLICY_VIOLATION")
+    assert (failed.status, failed.json["redriven"], failed.json["error"]["code"]) == (422, 0, "POLICY_VIOLATION")
     assert "offsets 0 to 0: a later run repeats" in failed.json["warnings"][0]
     assert queue.letters()[0]["awaitsRedrive"]
 

@@ -30,11 +30,18 @@ struct TopicChanges {
     }
 
     func alter() throws -> HTTPServer.Answer {
-        let (current, changes) = (try PartitionQueries(call).topic().partitions.count, try configs())
+        let (places, changes) = (try PartitionQueries(call).topic().places, try configs())
         // Repeating a request is not an error.
-        let count = call.body["partitions"]?.integer.flatMap { $0 == current ? nil : Int32($0) }
+        let count = call.body["partitions"]?.integer.flatMap { $0 == places.count ? nil : Int32($0) }
         let changesConfigs = !changes.set.isEmpty || !changes.delete.isEmpty
-        for validateOnly in count != nil && changesConfigs ? [true, false] : [false] {
+        let all: RetentionPreview.Changes =
+            changes.set.map { ($0.name, $0.value) } + changes.delete.map { ($0, nil) }
+        let objection: APIError? =
+            call.body["force"]?.isTrue == true
+            ? nil : try refusal(of: all, addsPartitions: count != nil, to: places)
+        // Denials and invalid values come first, because forcing would not help.
+        for validateOnly in objection != nil || count != nil && changesConfigs ? [true, false] : [false] {
+            if let objection, !validateOnly { throw objection }
             if changesConfigs {
                 var request = AdminRequests.alterTopicConfigs(name, set: changes.set, delete: changes.delete)
                 request.validateOnly = validateOnly
@@ -51,6 +58,26 @@ struct TopicChanges {
             }
         }
         return .done
+    }
+
+    private func refusal(
+        of changes: RetentionPreview.Changes, addsPartitions: Bool, to places: [TopicPartition]
+    )
+        throws -> APIError?
+    {
+        let remedy: String = "Force the change (force) to proceed."
+        if addsPartitions,
+            let risk = try call.admin.riskOfAddingPartitions(to: name, with: places, changing: changes)
+        {
+            return APIError(409, "TOPIC_COMPACTED", "Nothing was changed, because \(risk). \(remedy)")
+        }
+        let preview: RetentionPreview = try RetentionPreview(
+            of: changes, at: .topic, topics: [name], call.admin)
+        let losses: [String] = preview.setsOnlyLimits ? [] : try preview.losses(at: call.now) { _ in places }
+        if losses.isEmpty { return nil }
+        return APIError(
+            409, "DELETES_RECORDS",
+            "Nothing was changed, because \(losses.joined(separator: ", and ")). \(remedy)")
     }
 
     func delete() throws -> HTTPServer.Answer {

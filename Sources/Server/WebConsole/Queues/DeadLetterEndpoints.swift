@@ -71,8 +71,10 @@ struct DeadLetterEndpoints {
             "skipped": .array(session.skipped), "warnings": .array(session.warnings.map(JSON.string)),
             "stoppedBy": .string(failure != nil ? "error" : redrive.hasMore ? limit : "end"),
         ]
-        guard let failure else { return .json(report) }
-        return .json(report.adding(["error": failure.json]), status: 207)
+        if let failure { return .json(report.adding(["error": failure.json]), status: 422) }
+        if options.isDryRun || redrive.skippedCount == 0 { return .json(report) }
+        return .incomplete(
+            report, "Some letters were not redriven; see skipped. Later redrives continue after them.")
     }
 
     private func explain(_ error: RedriveError) -> APIError {

@@ -1,5 +1,7 @@
 import Client
 import ClientRuntime
+import Configuration
+import CoreProperties
 import Glibc
 import HTTPServing
 import JSONValues
@@ -14,7 +16,7 @@ struct RecordProducer {
     let call: APICall
 
     func produce() throws -> HTTPServer.Answer {
-        let common = ["records", "keySchema", "valueSchema"]
+        let common = ["records", "keySchema", "valueSchema", "allowExpired"]
         guard call.body["records"] == nil || call.body.members.allSatisfy({ common.contains($0.0) }) else {
             throw APIError.invalid(
                 "The body has both records and the fields of one record. Send one or the other.")
@@ -24,6 +26,8 @@ struct RecordProducer {
         var values = try RecordEncoding(call, isKey: false)
         let nowMs = call.now.milliseconds
         let anyPartition = (topic.partitions.filter { $0.leaderId >= 0 }.randomElement()?.partitionIndex) ?? 0
+        let ageMaxMs: Int64 =
+            call.body["allowExpired"]?.isTrue == true ? .max : retentionMs(of: topic.name ?? "")
         var records: [RecordToSend] = []
         for (number, record) in (call.body["records"]?.items ?? [call.body]).enumerated() {
             let place = call.body["records"] == nil ? "body" : "body.records[\(number)]"
@@ -36,6 +40,13 @@ struct RecordProducer {
             let index =
                 chosen ?? key.map { partition(ofKey: $0, count: topic.partitions.count) } ?? anyPartition
             let timestamp = record["timestamp"]?.integer ?? nowMs
+            guard nowMs - timestamp <= ageMaxMs else {
+                throw APIError(
+                    409, "RECORD_EXPIRED",
+                    "Nothing was produced, because \(place).timestamp is older than the topic's retention.ms, so the "
+                        + "record would be deleted at once. It must be in milliseconds. Leave it out, or raise retention.ms."
+                )
+            }
             let value = try values.encode(Self.bytes("value", of: record, at: place), at: place)
             let headers = try Self.headers(of: record, at: place).filter { name, _ in
                 !keys.replaces(header: name) && !values.replaces(header: name)
@@ -68,7 +79,22 @@ struct RecordProducer {
         if errors.count == records.count, Set(errors.values.map(\.code)).count == 1, let error = errors[0] {
             throw error
         }
-        return .json(["items": .array(items)], status: errors.isEmpty ? 200 : 207)
+        guard let first = errors.min(by: { $0.key < $1.key })?.value else {
+            return .json(["items": .array(items)])
+        }
+        return .incomplete(
+            ["items": .array(items)],
+            "\(errors.count) of \(records.count) records failed; see items. \(first.message)")
+    }
+
+    /// The broker would acknowledge an older record, and delete it at its next retention check.
+    private func retentionMs(of topic: String) -> Int64 {
+        let configs: EffectiveConfigs = call.effectiveConfigs
+        let limit: Int64 = configs[TopicProperties.retentionMs, of: .topic(topic)]
+        let expires: Bool =
+            configs[TopicProperties.cleanupPolicy, of: .topic(topic)].contains("delete")
+            && configs[TopicProperties.messageTimestampType, of: .topic(topic)] == "CreateTime"
+        return expires && limit >= 0 ? limit : .max
     }
 
     /// A topic that was just created is not yet known to all its leaders.

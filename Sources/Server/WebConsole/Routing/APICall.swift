@@ -91,5 +91,10 @@ extension HTTPServer.Answer {
             bytes: JSON.encode(value) + [UInt8(ascii: "\n")])
     }
 
+    /// A request that was done only in part. Clients take any 2xx for a success, and may repeat a request after a 5xx.
+    static func incomplete(_ report: JSON, _ message: String) -> HTTPServer.Answer {
+        .json(report.adding(["error": APIError(422, "INCOMPLETE", message).json]), status: 422)
+    }
+
     static var done: HTTPServer.Answer { HTTPServer.Answer(status: 204, contentType: "", bytes: []) }
 }

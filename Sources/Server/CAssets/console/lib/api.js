@@ -16,11 +16,13 @@ export class ApiError extends Error {
    * @param {number} status 0 if there was no response.
    * @param {string} code
    * @param {string} message
+   * @param {any} [body] Of the response. It has the report of a request that was done in part.
    */
-  constructor(status, code, message) {
+  constructor(status, code, message, body = null) {
     super(message);
     this.status = status;
     this.code = code;
+    this.body = body;
   }
 }
 
@@ -79,9 +81,10 @@ export async function send(method, url, { body, signal, headers = {} } = {}) {
   if (response.ok) return response;
 
   if (response.status === 401 && url !== "session" && token === getToken()) dispatchEvent(new Event("unauthorized"));
-  const problem = (await response.json().catch(() => null))?.error;
+  const report = await response.text().then(parseExactly).catch(() => null);
+  const problem = report?.error;
   const fallback = `The request failed with HTTP status ${response.status}. Check the broker and any proxy before it.`;
-  throw new ApiError(response.status, problem?.code ?? `HTTP_${response.status}`, problem?.message ?? fallback);
+  throw new ApiError(response.status, problem?.code ?? `HTTP_${response.status}`, problem?.message ?? fallback, report);
 }
 
 /**

@@ -36,7 +36,7 @@ function redriveReport(report) {
   const { dryRun, skipped, warnings, error } = report;
   const notes = [
     notice(dryRun ? "info" : error || skipped.length ? "warning" : "good", summary(report)),
-    error && notice("danger", error.message),
+    report.stoppedBy === "error" && notice("danger", error.message),
     warnings.map((warning) => notice("warning", name(warning))),
     skipped.length > 0 && h("p.hint", null,
       "Later redrives continue after skipped letters. To try one again, use ",
@@ -70,7 +70,8 @@ export function redriveDialog(queue) {
   const continues = report?.stoppedBy === "budget" && body.count === undefined;
   const isConfirmation = !!report && (report.dryRun || continues);
   const submit = async () => {
-    const result = await request("POST", queueUrl(queue.id, "/redrive"), { body: { ...body, dryRun: !isConfirmation } });
+    const result = await request("POST", queueUrl(queue.id, "/redrive"), { body: { ...body, dryRun: !isConfirmation } })
+      .catch((error) => (error.body?.stoppedBy ? error.body : Promise.reject(error)));
     const isPlain = !result.skipped.length && !result.warnings.length && ["end", "count"].includes(result.stoppedBy);
     if (!result.dryRun && isPlain) return summary(result);
     // The dialog was closed or edited meanwhile, and the report must not get lost.

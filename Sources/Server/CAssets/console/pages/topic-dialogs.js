@@ -9,7 +9,7 @@ import { href, navigate } from "../lib/router.js";
 import { change, keep } from "../lib/view.js";
 import { readableValue } from "../ui/configs.js";
 import { dialog } from "../ui/dialog.js";
-import { MAX_INT32, field, input, integerInput, optionalNumber, pairEditor, select, textArea } from "../ui/forms.js";
+import { MAX_INT32, checkbox, field, input, integerInput, optionalNumber, pairEditor, select, textArea } from "../ui/forms.js";
 import { notice } from "../ui/widgets.js";
 
 /** @typedef {import("../lib/dom.js").Content} Content */
@@ -20,6 +20,21 @@ const ENCODINGS = [["text", "Text"], ["base64", "Base64"], ["schema", "Schema"],
 
 /** @returns {{name: string, value: string}[]} */
 const noPairs = () => [];
+
+/**
+ * Changes a topic. If the API refuses because of a loss, the dialog shows why and offers to force exactly that change.
+ * @param {string} topic
+ * @param {object} body
+ * @returns {{send: () => Promise<unknown>, consent: Content}}
+ */
+function topicChange(topic, body) {
+  const state = keep(`topic-change:${JSON.stringify(body)}`, () => ({ isRefused: false, force: false }));
+  const send = () => request("PATCH", topicUrl(topic), { body: { ...body, force: state.force } }).catch((error) => {
+    if (["DELETES_RECORDS", "TOPIC_COMPACTED"].includes(error.code)) state.isRefused = true;
+    throw error;
+  });
+  return { send, consent: state.isRefused && checkbox("Force the change", state, "force") };
+}
 
 /** @returns {Content} */
 export function createTopicDialog() {
@@ -50,15 +65,17 @@ export function createTopicDialog() {
  */
 export function addPartitionsDialog(topic) {
   const form = keep("add-partitions", () => ({ total: String(topic.partitions + 1) }));
+  const partitions = Number(form.total);
+  const { send, consent } = topicChange(topic.name, { partitions });
   const submit = async () => {
-    const partitions = Number(form.total);
-    await request("PATCH", topicUrl(topic.name), { body: { partitions } });
+    await send();
     return `Topic ${topic.name} now has ${plural(partitions, "partition")}.`;
   };
   const total = integerInput(form, "total", { min: topic.partitions + 1, max: MAX_INT32, required: true });
   return dialog({ title: "Add partitions", confirm: "Add partitions", submit },
     field("New partition count", total, `The topic has ${plural(topic.partitions, "partition")}.`),
-    notice("warning", "Partitions cannot be removed. Keys will map to different partitions, so the order of a key's records is not kept across the change."));
+    notice("warning", "Partitions cannot be removed. Keys will map to different partitions, so the order of a key's records is not kept across the change."),
+    consent);
 }
 
 /**
@@ -72,8 +89,9 @@ export function editConfigDialog(topic, property) {
   if (!config) return configs.error && notice("danger", configs.error.message);
 
   const form = keep(`edit-config:${property}`, () => ({ value: config.value ?? "", usesDefault: false }));
+  const { send, consent } = topicChange(topic, { configs: { [property]: form.usesDefault ? null : form.value } });
   const submit = async () => {
-    await request("PATCH", topicUrl(topic), { body: { configs: { [property]: form.usesDefault ? null : form.value } } });
+    await send();
     return form.usesDefault ? `Restored the default of ${property}.` : `Set ${property} to ${form.value}.`;
   };
   const onchange = (event) => change(form, { usesDefault: event.target.checked });
@@ -85,7 +103,8 @@ export function editConfigDialog(topic, property) {
     property === "remote.storage.enable" && config.value === "true"
       && notice("warning", "Turning tiering off permanently deletes the records that are only in remote storage."),
     DELETING_PROPERTIES.includes(property)
-      && notice("warning", "This applies to existing records too. Those that the new value does not retain are deleted permanently."));
+      && notice("warning", "This applies to existing records too. Those that the new value does not retain are deleted permanently."),
+    consent);
 }
 
 /**
