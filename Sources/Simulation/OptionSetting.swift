@@ -95,6 +95,7 @@ package struct OptionSetting {
         all["startGapMaxMs"] = number(\.faults.operations.startGapMaxMs)
         all["laggardOnceIn"] = number(\.faults.operations.laggardOnceIn)
         all["worstOrderOnceIn"] = number(\.faults.operations.worstOrderOnceIn)
+        all["emptyMajority"] = plain(\.faults.operations.returnsEmptyMajority)
         all["filePrefix"] = plain(\.faults.operations.filePrefix)
         all["fileSuffix"] = plain(\.faults.operations.fileSuffix)
         return all.merging(workloadSetters) { first, _ in first }.merging(shareSetters) { first, _ in first }

@@ -23,8 +23,21 @@ extension Raft {
         }
     }
 
+    /// Whether winning an election would begin a new cluster, which needs the vote of every voter.
+    ///
+    /// New voters look like those that have lost their storage, and the one that is absent may hold the cluster. Only a
+    /// voter with an empty log votes for an empty log (§5.4.1), so each vote confirms that there is nothing to lose.
+    private var wouldFound: Bool { log.end.end == 0 && trust != .verified }
+
+    /// The voters without which no new cluster begins, and to which there is no connection.
+    package var missingFounders: [ReplicaKey] {
+        guard wouldFound, isVoter else { return [] }
+        return voters.keys.filter { $0 != me && !connectedReplicas.contains($0) }
+    }
+
     /// Whether the votes, or pre-votes, win the election.
     var hasEnoughVotes: Bool {
+        if wouldFound, !voters.keys.allSatisfy(votes.contains) { return false }
         let full = votes.filter { $0 == me ? !votesProvisionally : !provisionalVotes.contains($0) }
         if voters.isMajority(full) { return true }
         // Of two voters, each has every committed entry. A sole voter has no witness.

@@ -10,6 +10,8 @@ package struct JoinAsk {
     package let timeoutMs: Int32
     /// Not encoded: the leader knows it from the connection. Nil for the leader's own request.
     package var metadataDirectory: UUID128?
+    /// Not encoded either: its metadata log was empty when it connected, as on a new disk.
+    package var startedEmpty: Bool = false
 
     package init(_ broker: NewBroker, password: SessionPassword, timeoutMs: Int32) {
         self.broker = broker

@@ -31,6 +31,8 @@ package final class QuorumMember {
     private var lostBrokers = LostBrokers()
     /// The leader's commit offset when contact was regained. The broker may have been fenced below it.
     private var resumedAt: Offset = 0
+    /// The connected nodes that began with an empty metadata log.
+    private var emptyPeers: Set<BrokerID> = []
     private var watch = QuorumWatch()
     private let shared: QuorumShared
     private let startupSecurity: StartupSecurity
@@ -179,6 +181,7 @@ package final class QuorumMember {
 
     package func closed(_ connection: BrokerConnection) {
         guard let key = links.closed(connection) else { return }
+        if !links.isLinked(to: key.id) { emptyPeers.remove(key.id) }
         if !links.isLinked(to: key.id), state.metadata.committed.brokers[key.id]?.isActive == true {
             shared.lostPeers.disconnected(key.id, at: turn.now.instant)
         }
@@ -218,6 +221,7 @@ package final class QuorumMember {
             if let flaw = replica.received(message, payload, from: key) { links.refuse(link, flaw) }
         case .ask(let id, .join(var ask)):
             ask.metadataDirectory = link.key?.directory
+            ask.startedEmpty = emptyPeers.contains(ask.broker.id)
             questions.ask(.join(ask), for: .peer(connection: link.connection.id, id: id))
         case .ask(let id, let question): questions.ask(question, for: .peer(connection: link.connection.id, id: id))
         case .answer(let id, let answer): questions.answered(id, answer)
@@ -230,6 +234,7 @@ package final class QuorumMember {
         guard let greeting = links.greeted(link, hello, voters: replica.voters, lineage) else { return }
         if case .conflict(let conflict) = greeting { return stopIfOutvoted(conflict, by: hello) }
         if let details = hello.details { replica.checkStorage(peerEpochs: details.storageEpochs, isPeerEmpty: details.isLogEmpty) }
+        if hello.details?.isLogEmpty == true { emptyPeers.insert(hello.key.id) }
         guard case .connected(let key) = greeting else { return }
         shared.lostPeers.connected(key.id, at: turn.now.instant)
         if replica.leader == nil {

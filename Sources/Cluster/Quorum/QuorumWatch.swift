@@ -33,7 +33,15 @@ struct QuorumWatch {
     private func warn(_ replica: LogReplica, _ links: PeerLinks, silenceMs: Int64, turn: LoopTurn) {
         let voters = replica.voters.voters
         var fields = [("voters", voters.map { "\($0.key.id)" }.joined(separator: ","))]
-        if replica.raft.isHeldUpByProvisionalVotes {
+        if case let missing = replica.raft.missingFounders, !missing.isEmpty {
+            fields.append(("waiting.for", missing.map { "\($0.id)" }.joined(separator: ",")))
+            fields.append(
+                (
+                    "reason",
+                    "this voter's storage is empty, and a missing voter may hold the cluster's data; start every voter, "
+                        + "and keep its storage. A new cluster begins only when all of them are empty"
+                ))
+        } else if replica.raft.isHeldUpByProvisionalVotes {
             fields.append(
                 (
                     "reason",

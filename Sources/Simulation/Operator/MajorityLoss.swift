@@ -30,8 +30,10 @@ struct MajorityLoss {
         }
         for node in lost { steps.halt(node, by: .power) }
         steps.wait(upToMs: steps.options.startGapMaxMs)
-        steps.halt(survivor, by: steps.pick([.stop, .kill]))
+        // A clean stop leaves the ISR to the lost brokers, after which only the operator can elect the survivor.
+        steps.halt(survivor, by: steps.options.returnsEmptyMajority ? .kill : steps.pick([.stop, .kill]))
         guard world.failure == nil else { return }
+        if steps.options.returnsEmptyMajority { return returnEmpty() }
         recover()
         steps.start(survivor)
         steps.require("a recovered broker leads all of its partitions", withinMs: 30_000) {
@@ -49,6 +51,21 @@ struct MajorityLoss {
                 return steps.areVoters(voters)
             }
         }
+    }
+
+    /// The lost voters are formatted as they were on their first day, so they cannot tell that the cluster exists.
+    private func returnEmpty() {
+        for node in lost {
+            cluster.storageChanged(on: node)
+            for disk in node.disks { disk.wipe() }
+            Volumes.format(node, initialVoters: steps.simulation.voters)
+        }
+        steps.start(lost, gapMaxMs: steps.options.startGapMaxMs)
+        cluster.run(forMs: 10_000) { cluster.leader != nil }
+        if let leader = cluster.leader {
+            world.fail("empty voters wait for every voter", "broker \(leader.number) leads a second cluster")
+        }
+        steps.start(survivor)
     }
 
     private func recover() {

@@ -47,6 +47,8 @@ package struct OperatorOptions: Sendable {
     package var laggardOnceIn = 2
     /// How often the damaged broker starts first and the laggard second. Otherwise the order is random.
     package var worstOrderOnceIn = 2
+    /// In `majorityLoss`, nobody recovers the survivor. The lost voters return empty before it does, as containers do.
+    package var returnsEmptyMajority: Bool = false
     /// Only files whose path has this prefix and suffix are removed or shortened.
     package var filePrefix = ""
     package var fileSuffix = ""

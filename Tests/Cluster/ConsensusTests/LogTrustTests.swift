@@ -36,6 +36,16 @@ struct LogTrustTests {
         #expect(wins(voter(.suspect, of: voterSet(1, 2, 3, 4, 5)), provisional: [2, 3, 4]))
     }
 
+    @Test(arguments: [LogTrust.restarted(until: at(0)), .suspect])
+    func `an empty log wins only with the vote of every voter`(trust: LogTrust) {
+        var one = Dialogue(voters: voterSet(1, 2, 3, 4, 5), hardState: HardState(term: 1))
+        one.raft.trust = trust
+        #expect(!wins(one, full: [2, 3, 4]))
+        #expect(wins(one, full: [2, 3, 4, 5]))
+        _ = one.step(.connected(to: key(3)))
+        #expect(one.raft.missingFounders == [key(2), key(4), key(5)])
+    }
+
     @Test func `a restarted voter counts in full after its wait`() {
         #expect(!wins(voter(.restarted(until: at(3000))), full: [2]))
         #expect(wins(voter(.restarted(until: at(1000))), full: [2]))

@@ -86,11 +86,10 @@ import Testing
         let waiter = HostThread("waiter") { #expect((try? alone.waitUntilReady()) == false) }
         alone.stop()
         waiter.join()
-        // With a second one they are a majority.
-        let two = try [node(settings[0]), node(settings[1])]
-        for node in two { #expect(try node.waitUntilReady()) }
-        _ = leader(of: two)
-        for node in two { node.stop() }
+        let all = try settings.map { try node($0) }
+        for node in all { #expect(try node.waitUntilReady()) }
+        _ = leader(of: all)
+        for node in all { node.stop() }
     }
 
     @Test func `a broker that does not vote joins as an observer, though it knows a follower only`() throws {

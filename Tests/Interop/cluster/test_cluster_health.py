@@ -7,7 +7,7 @@ from confluent_kafka.admin import NewPartitions
 from kafka.admin import KafkaAdminClient
 from kafka.errors import KafkaError
 
-from Support.broker import eventually
+from Support.broker import eventually, needletail
 from Support.clients.administration import code, result
 from Support.clients.librdkafka import AdminClient
 from Support.cluster import LATEST_VERSION, SHORT_WAITS, http_get, logged, metric, random_id, refused_start
@@ -66,9 +66,12 @@ def test_a_restarted_broker_is_not_ready_until_it_is_in_sync(new_cluster):
 
 def test_the_offsets_topic_grows_when_the_third_broker_joins(new_cluster):
     cluster = new_cluster(properties=SHORT_WAITS | {"offsets.topic.replication.factor": 3})
-    cluster.format()
     for server in cluster.servers[:2]:
+        server.join(cluster.servers[:2])
+        assert needletail("format", server.write_properties(), "--cluster-id", cluster.id).returncode == 0
         server.launch()
+    cluster.format_to_join(cluster.servers[2])
+    cluster.formatted = True
     for server in cluster.servers[:2]:
         server.wait_ready(40)
     cluster.create("records", [[1, 2]])
@@ -82,6 +85,8 @@ def test_the_offsets_topic_grows_when_the_third_broker_joins(new_cluster):
     assert isr_sizes() == {2}
     cluster.start()
     eventually(lambda: isr_sizes() == {3}, 20, what="three replicas in sync")
+    third = cluster.servers[2]
+    cluster.tool("cluster", "add-voter", 3, "--endpoint", f"{third.host}:{third.quorum_port}")
     cluster.servers[0].kill()
     cluster.wait_in_sync()
     for group in groups:

@@ -142,6 +142,34 @@ def test_three_voters_form_a_cluster_and_a_wiped_one_is_recognized(container):
     assert wiped.run("consume", "t", "--from", "beginning", "--count", "1") == "kept\n"
 
 
+def test_two_empty_voters_wait_for_the_one_that_has_the_data(container):
+    *emptied, kept = nodes = [container(DEFAULT_REPLICATION_FACTOR=3) for _ in range(3)]
+    join(nodes)
+    for node in nodes:
+        node.launch()
+    for node in nodes:
+        node.wait_ready(60)
+    kept.run("topic", "create", "t")
+    kept.run("produce", "t", stdin="kept\n")
+    eventually(lambda: all(any(node.data.glob("t-0")) for node in nodes), what="three replicas")
+    for node in nodes:
+        node.pause()
+    for node in nodes:
+        node.kill()
+
+    for node in emptied:
+        shutil.rmtree(node.data)
+        node.log_path.unlink()
+        node.launch()
+    # The second warning comes after several election timeouts.
+    eventually(lambda: all(node.log().count("Waiting for a quorum") > 1 for node in emptied), 30, what="the wait")
+    assert all("waiting.for=3" in node.log() for node in emptied)
+    kept.launch()
+    for node in nodes:
+        node.wait_ready(60)
+    assert emptied[0].run("consume", "t", "--from", "beginning", "--count", "1") == "kept\n"
+
+
 def test_the_key_store_variables_of_the_apache_image_enable_tls(container, tmp_path):
     authority = Authority(tmp_path / "ca")
     (tmp_path / "password").write_text("hunter2\n")
@@ -213,6 +241,10 @@ def test_a_zookeeper_era_container_starts_with_its_topics(container):
 def test_an_initial_topic_waits_for_its_brokers(container):
     nodes = [container(CREATE_TOPICS="orders:2:3") for _ in range(3)]
     join(nodes)
+    # The third joins as an observer, since a new cluster needs all of its voters.
+    for node in nodes:
+        voters = node.variables["KAFKA_CONTROLLER_QUORUM_VOTERS"]
+        node.variables["KAFKA_CONTROLLER_QUORUM_VOTERS"] = voters.rpartition(",")[0]
 
     def replicas() -> list[int]:
         response = Client(nodes[0].address).call("Metadata", 12, topics=[{"name": "orders"}])

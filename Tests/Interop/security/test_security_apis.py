@@ -402,6 +402,7 @@ def test_the_users_of_a_voter_that_starts_late_are_added(new_cluster):
     for voter in cluster.servers:
         cluster.format_as_initial_voter(voter, *(add_scram("alice") if voter is late else []))
     for voter in (first, second):
+        voter.properties["controller.quorum.trust.local.log"] = "true"  # Otherwise they wait for the third.
         voter.launch()
     for voter in (first, second):
         voter.wait_ready(40)

@@ -18,6 +18,8 @@ final class BrokerLiveness: ControllerPart {
     private let znodes: ClusterZnodes
     /// Brokers that have not contacted this controller yet.
     private var unconfirmed: [BrokerID] = []
+    /// Brokers that have returned with empty storage, and wait to register.
+    private var emptied: Set<BrokerID> = []
     private var unconfirmedDeadline: Instant = Instant(nanoseconds: 0)
 
     init(_ proposer: Proposer, _ sessions: SessionExpiry, _ znodes: ClusterZnodes) {
@@ -62,7 +64,8 @@ final class BrokerLiveness: ControllerPart {
             _ = try state.metadata.decide(.registerBroker(new), at: turn.now.timestamp)
             unconfirmed.removeAll { $0 == new.id }
             if let old = state.session(of: new.id) {
-                guard mayReplaceSessions() else {
+                guard mayReplaceSession(for: request) else {
+                    if request.startedEmpty { emptied.insert(new.id) }
                     // Its old session must outlast those of the dead brokers. The broker retries.
                     sessions.renew(old)
                     return context.respond(to: requester, .notLeader)
@@ -70,6 +73,7 @@ final class BrokerLiveness: ControllerPart {
                 // No fencing: the registration decides whether a broker that restarts quickly keeps its leaderships.
                 if proposer.proposeIfAccepted(.closeSession(id: old, broker: nil)) { sessions.forget(old) }
             }
+            emptied.remove(new.id)
             let session = createSession(request)
             let path = BrokerZnodes.path(of: new)
             znodes.createParents(of: path)
@@ -88,9 +92,11 @@ final class BrokerLiveness: ControllerPart {
 
     /// After a full outage every broker still looks alive. If the restarted ones registered first, they would leave the
     /// ISR to a dead one, which would end up as the only eligible leader. So they wait until it is fenced.
-    private func mayReplaceSessions() -> Bool {
+    /// Nor may they leave it to a broker that has lost its logs, so that one registers first.
+    private func mayReplaceSession(for request: JoinAsk) -> Bool {
         unconfirmed.removeAll { state.metadata.image.broker($0)?.isFenced ?? true }
-        return unconfirmed.isEmpty || now >= unconfirmedDeadline
+        emptied = emptied.filter { state.metadata.image.broker($0)?.isFenced == false }
+        return unconfirmed.isEmpty && (request.startedEmpty || emptied.isEmpty) || now >= unconfirmedDeadline
     }
 
     /// A broker that was given a controller's node.id by mistake must not displace it while it restarts.

@@ -13,6 +13,8 @@ import Vocabulary
 struct QuorumDiagnosticsTests {
     @Test func `a broker with a new disk knows that its vote has not moved yet`() throws {
         let cluster = try QuorumHarness()
+        try cluster.start(0, 1, 2)
+        cluster.killAll()
         cluster.settings.endpoint = .init(listener: "CONTROLLER", host: "b", port: 2)
         cluster.disks[2].wipe()
         let identity = DirectoryIdentity(clusterID: "c", nodeID: 2, directoryID: UUID128(high: 9, low: 9))
