@@ -19,8 +19,6 @@ x-environment: &environment
   # The console is published on loopback only. Remove this before you publish its port to a network.
   KAFKA_HTTP_API_ALLOW_ANONYMOUS: "true"
   KAFKA_LOG_DIRS: /var/lib/kafka/data
-  KAFKA_DEFAULT_REPLICATION_FACTOR: "3"
-  KAFKA_MIN_INSYNC_REPLICAS: "2"
   KAFKA_BALANCER_MODE: full
 
 x-broker: &broker

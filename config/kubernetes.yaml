@@ -51,7 +51,7 @@ metadata:
 spec:
   serviceName: needletail-brokers
   replicas: 3
-  # The first voter cannot become ready alone. Updates still restart one pod at a time.
+  # A new cluster needs every voter. Updates still restart one pod at a time.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -116,16 +116,12 @@ spec:
               value: "CONTROLLER"
             - name: KAFKA_CONTROLLER_QUORUM_VOTERS
               value: "0@needletail-0.$(DOMAIN):9093,1@needletail-1.$(DOMAIN):9093,2@needletail-2.$(DOMAIN):9093"
-            - name: KAFKA_DEFAULT_REPLICATION_FACTOR
-              value: "3"
             - name: KAFKA_HTTP_LISTENER
               value: ":8080"
             - name: KAFKA_LISTENERS
               value: "PLAINTEXT://:9092,CONTROLLER://:9093"
             - name: KAFKA_LOG_DIRS
               value: "/var/lib/kafka/data/log"
-            - name: KAFKA_MIN_INSYNC_REPLICAS
-              value: "2"
             - name: KAFKA_PROCESS_ROLES
               value: "broker,controller"
           ports:

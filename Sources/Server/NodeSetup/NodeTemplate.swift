@@ -66,13 +66,7 @@ package struct NodeTemplate {
                     ("super.users", "User:\(Self.admin)"),
                 ]
             ),
-            (
-                "Durability and healing. Keep these the same on every node.",
-                [
-                    ("default.replication.factor", "3"), ("min.insync.replicas", "2"),
-                    ("balancer.mode", "full"),
-                ]
-            ),
+            ("Healing and balancing. Keep this the same on every node.", [("balancer.mode", "full")]),
         ]
         let known = Set(sections.flatMap(\.properties).map(\.0))
         let further = overrides.filter { !known.contains($0.name) }.map { ($0.name, String?($0.value)) }

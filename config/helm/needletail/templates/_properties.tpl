@@ -15,8 +15,6 @@ advertised.listeners: PLAINTEXT://$(BROKER_HOST):9092,CONTROLLER://$(BROKER_HOST
   {{- if .external.addresses }},EXTERNAL://${dir:/etc/needletail/external:$(KAFKA_NODE_ID)}{{ end }}
 http.listener: ":8080"
 log.dirs: /var/lib/kafka/data/log
-default.replication.factor: {{ min 3 .replicas }}
-min.insync.replicas: {{ ge (int .replicas) 3 | ternary 2 1 }}
 
 {{- if or .external.addresses .tls.secret .sasl.secret }}
 inter.broker.listener.name: PLAINTEXT

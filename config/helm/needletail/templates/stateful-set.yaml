@@ -22,7 +22,7 @@ metadata:
 spec:
   serviceName: {{ .Release.Name }}-brokers
   replicas: {{ .Values.replicas }}
-  # The first voter cannot become ready alone. Updates still restart one pod at a time.
+  # A new cluster needs every voter. Updates still restart one pod at a time.
   podManagementPolicy: Parallel
   {{- with .Values.updateStrategy }}
   updateStrategy:
