@@ -5,6 +5,7 @@ import re
 import signal
 import subprocess
 import time
+from functools import cache
 from pathlib import Path
 
 from Support.deadlines import scaled
@@ -17,6 +18,18 @@ READY = re.compile(r"^needletail ready (.*)$", re.M)
 def binary() -> str:
     """The program under test: `NEEDLETAIL`, or the release build."""
     return os.environ.get("NEEDLETAIL") or str(ROOT / ".build-release" / "release" / "needletail")
+
+
+@cache
+def guards_storage(program: str) -> bool:
+    """False for Kafka, and for an earlier release, which formats by itself and accepts any directory."""
+    return os.path.isfile(program) and "--format" in needletail("start", "--help", program=program).stdout.split()
+
+
+def is_in_memory(path: str) -> bool:
+    mounts = {fields[1]: fields[2] for fields in map(str.split, Path("/proc/self/mounts").read_text().splitlines())}
+    place = Path(os.path.abspath(path))
+    return next((mounts[str(p)] for p in [place, *place.parents] if str(p) in mounts), "") in ("tmpfs", "ramfs")
 
 
 class BrokerDied(AssertionError):
@@ -146,16 +159,34 @@ class Broker(Process):
     def launch(self) -> None:
         """Starts the process and does not wait: a voter is ready only when its quorum is."""
         assert self.process is None, "already running"
-        file = self.write_properties()
+        command = [*self.prefix, *self.start_command()]
         self._began = time.monotonic()
         with open(self.log_path, "ab") as log:
             log.write(f"--- start {time.strftime('%H:%M:%S')}\n".encode())
-            self.process = subprocess.Popen(
-                [*self.prefix, self.program, "start", str(file)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
+            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
+
+    def start_command(self) -> list[str]:
+        """With --format for a new single broker and for an added disk. Tests format the members of a quorum."""
+        directories = self._entries("metadata.log.dir", "log.dirs")
+        missing = [not os.path.exists(f"{directory}/meta.properties") for directory in directories]
+        formats = any(missing) and (self._is_alone() or not missing[0]) and guards_storage(self.program)
+        return [self.program, "start", str(self.write_properties()), *(["--format"] if formats else [])]
+
+    def _entries(self, *names: str) -> list[str]:
+        return [path for name in names for path in str(self.properties.get(name, "")).split(",") if path]
+
+    def _is_alone(self) -> bool:
+        """Whether the file names no other member of a quorum."""
+        others = self._entries("controller.quorum.voters", "controller.quorum.bootstrap.servers")
+        own = [listener.partition("://")[2] for listener in self._entries("listeners")]
+        return all(other.startswith(f"{self.properties.get('node.id')}@") or other in own for other in others)
 
     def write_properties(self) -> Path:
         file = self.directory / "broker.properties"
-        file.write_text("".join(f"{name}={value}\n" for name, value in self.properties.items()))
+        properties = self.properties
+        if any(map(is_in_memory, self._entries("log.dirs"))) and guards_storage(self.program):
+            properties = {"log.dirs.allow.volatile": "true"} | properties
+        file.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
         return file
 
     def wait_ready(self, timeout: float = 15.0) -> "Broker":

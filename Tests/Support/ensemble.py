@@ -186,7 +186,7 @@ class Ensemble:
         self.formatted = False
 
     def format(self) -> None:
-        """A quorum of several is formatted explicitly, once; one broker does it by itself."""
+        """A quorum of several is formatted explicitly, once; one broker starts with --format."""
         if not self.reference and len(self.servers) > 1:
             done = needletail("format", *(str(server.write_properties()) for server in self.servers))
             assert done.returncode == 0, f"needletail format: {done.returncode}\n{done.stdout}{done.stderr}"

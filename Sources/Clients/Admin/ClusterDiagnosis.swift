@@ -223,7 +223,8 @@ package struct ClusterDiagnosis {
                 add(
                     "dead_voter", "Voter \(id) does not respond to the quorum leader.",
                     remedy(forRunning: id)
-                        ?? "Start \(role) \(id); on a new disk, run \(formatCommand) first. "
+                        ?? "Start \(role) \(id) with its data, and read its log if it does not join. Only if its disk was lost, "
+                        + "run \(formatCommand) on the new one first. "
                         + removal(of: id), nodes: [id])
             } else if voter.logEndOffset < quorum.highWatermark,
                 now - voter.lastCaughtUpTimestamp > Self.silentMaxMs
@@ -272,7 +273,8 @@ package struct ClusterDiagnosis {
             for path in paths {
                 add(
                     "offline_log_dir", "Log directory \(path) of broker \(id) is offline.",
-                    "The broker's log has the disk error. Repair or replace the disk, then restart the broker."
+                    "The broker's log has the disk error. Mount, repair or replace the disk, then restart the broker. "
+                        + "A new disk first needs 'needletail format FILE --ignore-formatted'."
                 )
             }
         }

@@ -7,7 +7,9 @@ extension ConfigCatalogues {
     package static let all: ConfigCatalogues = ConfigCatalogues(Features.types)
 
     convenience init(_ types: [any Feature.Type]) {
-        self.init(features: types.map { $0.properties }, rules: types.compactMap { $0.configRules })
+        self.init(
+            features: [StorageProperties.all] + types.map { $0.properties },
+            rules: types.compactMap { $0.configRules })
     }
 }
 

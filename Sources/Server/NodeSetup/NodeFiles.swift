@@ -94,6 +94,7 @@ struct NodeFiles {
     }
 
     func requireWritable() throws {
+        try settings.checkDurableDirectories()
         try layout.requireVisibleToService(template.keyStore)
         try layout.requireWritable([identity.directory] + settings.logDirs)
     }

@@ -1,4 +1,7 @@
+import Assembly
+import BrokerRuntime
 import CommitLog
+import Configuration
 import Glibc
 import Host
 
@@ -8,9 +11,11 @@ struct DirectoryLayout {
     private let journals: [String]
     /// With only their parents resolved, because a symbolic link is renamed like a directory.
     private let links: [String]
+    private let allowsVolatile: Bool
 
     init(_ settings: BrokerSettings) {
         let resolved: BrokerSettings = (try? settings.resolvingMetadataDirectory()) ?? settings
+        allowsVolatile = settings.broker[StorageProperties.allowVolatile]
         links = (resolved.logDirs + resolved.journalDirs).flatMap { path in
             path.indices.filter { path[$0] == "/" && $0 != path.startIndex }.map {
                 MountTable.resolved(String(path[..<$0])) + path[$0...]
@@ -21,7 +26,9 @@ struct DirectoryLayout {
         )
     }
 
-    var errors: [SettingsProblem] {
+    var errors: [SettingsProblem] { misplaced + volatileErrors }
+
+    private var misplaced: [SettingsProblem] {
         Set(logs + journals + links).sorted().compactMap { path in
             if journals.contains(path), !logs.contains(path), access(path, F_OK) == 0,
                 access(path + "/", F_OK) != 0
@@ -43,16 +50,37 @@ struct DirectoryLayout {
         }
     }
 
-    var warnings: [SettingsProblem] {
-        let mounts = MountTable()
-        let volatile: [String] = zip(logs, journals).filter {
-            !mounts.isInMemory($0) && mounts.isInMemory($1)
-        }.map(\.1)
-        return Set(volatile).sorted().map {
+    /// The volatile directories, unless the operator has accepted them.
+    var volatileErrors: [SettingsProblem] {
+        if allowsVolatile { return [] }
+        return volatile.map {
             SettingsProblem(
-                place: "log.journal.dirs",
+                place: $0.place,
                 message:
-                    "\($0) is in memory, so a power loss erases acknowledged records; use persistent storage")
+                    "\($0.message). Nothing was changed. Use a directory on persistent storage, and move any "
+                    + "data there while the broker is stopped. If the data may be lost, set "
+                    + "\(StorageProperties.allowVolatile.name)=true")
         }
+    }
+
+    var warnings: [SettingsProblem] { allowsVolatile ? volatile : [] }
+
+    private var volatile: [SettingsProblem] {
+        let mounts: MountTable = MountTable()
+        return Set(logs + journals).sorted().compactMap { path in
+            VolatilePlace(path, mounts: mounts).map {
+                SettingsProblem(
+                    place: logs.contains(path) ? "log.dirs" : "log.journal.dirs",
+                    message: "\(path) \($0.danger)")
+            }
+        }
+    }
+}
+
+extension BrokerSettings {
+    /// Refuses directories that a restart may erase. Only reads.
+    package func checkDurableDirectories() throws(SettingsProblems) {
+        let problems: [SettingsProblem] = DirectoryLayout(self).volatileErrors
+        if !problems.isEmpty { throw SettingsProblems(problems: problems) }
     }
 }

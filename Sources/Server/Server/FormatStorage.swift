@@ -146,6 +146,17 @@ final class FormatStorage {
         }
     }
 
+    var hasAddedDirectories: Bool { directories.dropFirst().contains(where: \.isNew) }
+
+    /// For a formatted broker with a new or replaced disk.
+    /// - Returns: what was done, in lines for the operator.
+    func formatAddedDirectories(using generator: inout some RandomNumberGenerator) throws(SettingsProblems) -> [String] {
+        guard let clusterID, hasAddedDirectories else { return [leftAloneLine] }
+        choose(clusterID, nil, using: &generator)
+        try writeIdentities()
+        return formattedLines
+    }
+
     func writeUsers(_ users: BootstrapUsers) throws(SettingsProblems) {
         try write { directory in
             guard directory.path == firstPath else { return }

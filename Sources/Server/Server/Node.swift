@@ -40,12 +40,13 @@ package final class Node: Sendable {
     private let objectStore: PooledObjectStore?
 
     /// Starts everything but what Kafka's clients are served by, which waits for the quorum: `waitUntilReady`.
+    /// - Parameter formats: the operator allows it to create storage in empty log directories.
     /// - Parameter mayMove: takes any port for HTTP and for ZooKeeper's clients when the configured one is in
     ///   use.
     /// - Parameter console: makes the handler of the console and its API, which are in a higher layer.
     /// - Throws: what is wrong, and what to do about it.
     package init(
-        _ settings: BrokerSettings, logger: Logger, mayMove: Bool = false, console: ((ConsoleHost) -> HTTPServer.Respond)? = nil,
+        _ settings: BrokerSettings, logger: Logger, formats: Bool = false, mayMove: Bool = false, console: ((ConsoleHost) -> HTTPServer.Respond)? = nil,
         registry: ((ConsoleHost) -> HTTPServer.Routes)? = nil, joins: ((ConsoleHost) -> HTTPServer.Respond)? = nil
     ) throws(SettingsProblems) {
         let started = SystemClock.instant()
@@ -57,9 +58,10 @@ package final class Node: Sendable {
         try settings.saslServices.start(logger)
         let layout = DirectoryLayout(settings)
         guard layout.errors.isEmpty else { throw SettingsProblems(problems: layout.errors) }
-        for warning in layout.warnings { logger.warning("A journal is not durable.", metadata: ["reason": "\(warning.message)"]) }
+        for warning in layout.warnings { logger.warning("A data directory is volatile.", metadata: ["reason": "\(warning.message)"]) }
         try Self.checkDirectories(settings)
-        let disks = try Self.openDisks(settings.logDirs, budget, logger)
+        if !formats { try EmptyStorage.refuseNewCluster(settings) }
+        let disks = try Self.openDisks(settings.logDirs, formats: formats, budget, logger)
         let journals = try Self.openJournalDisks(settings, disks, budget)
         var all = disks
         for disk in journals where !all.contains(where: { $0 === disk }) { all.append(disk) }
@@ -263,9 +265,10 @@ package final class Node: Sendable {
     /// Before any directory is created or gets a lock file.
     static func checkDirectories(_ settings: BrokerSettings) throws(SettingsProblems) {
         let settings = try settings.resolvingMetadataDirectory()
+        // An error about a relative path would hide a wrong working directory.
+        let disk = { (path: String) in ReadOnlyDisk(path.hasPrefix("/") ? path : MountTable.resolved(path)) }
         do throws(StartError) {
-            try DirectoryCheck.run(
-                config: settings.broker, disks: settings.logDirs.map(ReadOnlyDisk.init), journals: settings.journalDirs.map(ReadOnlyDisk.init))
+            try DirectoryCheck.run(config: settings.broker, disks: settings.logDirs.map(disk), journals: settings.journalDirs.map(disk))
         } catch {
             throw SettingsProblems(place: "log.dirs", message: error.description)
         }
@@ -274,13 +277,14 @@ package final class Node: Sendable {
     /// One that another broker uses, or the first, ends the start; another that fails is left out, as one
     /// that fails later.
     private static func openDisks(
-        _ paths: [String], _ budget: DescriptorBudget, _ logger: Logger
+        _ paths: [String], formats: Bool, _ budget: DescriptorBudget, _ logger: Logger
     ) throws(SettingsProblems) -> [any Disk] {
         var disks: [any Disk] = []
         var problems: [SettingsProblem] = []
         for (index, path) in paths.enumerated() {
             do throws(DiskError) {
                 try checkMounted(path)
+                if index > 0, !formats { try EmptyStorage.checkFormatted(path) }
                 disks.append(try PosixDisk(path, descriptorsMax: budget.filesPerDisk))
             } catch {
                 let why = error.detail.isEmpty ? "\(error)" : error.detail
@@ -298,7 +302,7 @@ package final class Node: Sendable {
         return disks
     }
 
-    /// A broker formats a new directory itself, and a mount point without its volume looks like one.
+    /// A mount point without its volume looks like a new directory, and must not be formatted.
     static func checkMounted(_ path: String) throws(DiskError) {
         guard !ReadOnlyDisk(path).exists("meta.properties"),
             let volume = MountTable().missingVolume(containing: MountTable.resolved(path))

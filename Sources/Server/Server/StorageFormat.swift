@@ -37,7 +37,7 @@ package struct StorageFormat {
     /// Nil: what the files say, or else a new one.
     package var clusterID: String?
     package var voters = Voters.members
-    /// Brokers that are formatted already are left as they are; else they are a problem.
+    /// Of a broker that is formatted already, only added directories are formatted; else it is a problem.
     package var ignoresFormatted = false
     /// The first users of a new cluster; see `ScramArgument`.
     package var scramUsers: [ScramUserCredential] = []
@@ -65,9 +65,12 @@ package struct StorageFormat {
         try refuse(problems(kept: kept, fresh: fresh))
         let leftAlone = kept.map(\.leftAloneLine)
         if fresh.isEmpty {
-            try checkFormatted(kept)
-            return leftAlone
+            guard try lockFormatted(kept) else { return leftAlone }
+            var lines: [String] = []
+            for storage in kept { lines += try storage.formatAddedDirectories(using: &generator) }
+            return lines
         }
+        for storage in fresh { try storage.member.settings.checkDurableDirectories() }
         let clusterID = try commonClusterID(storages) ?? UUID128(using: &generator).description
         for storage in fresh { storage.choose(clusterID, own(storage, clusterID), using: &generator) }
         try refuse(storages.flatMap(\.ownerProblems))
@@ -114,17 +117,20 @@ package struct StorageFormat {
     }
 
     /// Refuses directories that are in use, or that the start after `--ignore-formatted` should not touch.
-    private func checkFormatted(_ storages: [FormatStorage]) throws(SettingsProblems) {
+    /// - Returns: whether all are locked.
+    private func lockFormatted(_ storages: [FormatStorage]) throws(SettingsProblems) -> Bool {
         // Another broker's directory gets no lock file. The start refuses it.
-        guard storages.allSatisfy(\.ownerProblems.isEmpty) else { return }
+        guard storages.allSatisfy(\.ownerProblems.isEmpty) else { return false }
         for storage in storages {
             do { _ = try commonClusterID([storage]) } catch {
                 // A start script that formats a whole cluster may draw a new cluster id each time.
-                if storages.count > 1 || storage.member.settings.broker.quorum.isAlone { return }
+                if storages.count > 1 || storage.member.settings.broker.quorum.isAlone { return false }
                 throw error
             }
         }
+        for storage in storages where storage.hasAddedDirectories { try storage.member.settings.checkDurableDirectories() }
         for storage in storages { try storage.lock() }
+        return true
     }
 
     /// The voter that a member was said to be.

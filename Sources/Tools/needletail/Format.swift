@@ -14,8 +14,8 @@ struct Format: ParsableCommand {
         abstract: "Format the log directories of a cluster's brokers.",
         discussion: """
             Writes meta.properties and the initial voters to the log directories of each configuration file. \
-            Never overwrites existing data. A standalone broker and 'needletail dev' format their \
-            directories automatically.
+            Never overwrites existing data, and refuses directories in memory or in /tmp unless \
+            log.dirs.allow.volatile=true is set.
 
             Run the command on each node with the same --cluster-id, which --random-uuid generates. The \
             initial voters are those of controller.quorum.voters. With controller.quorum.bootstrap.servers \
@@ -57,7 +57,7 @@ struct Format: ParsableCommand {
     @Flag(name: .shortAndLong, help: "Make this node the only initial voter of a new cluster.")
     var standalone = false
 
-    @Flag(name: [.customShort("g"), .long], help: "Skip directories that are already formatted instead of failing.")
+    @Flag(name: [.customShort("g"), .long], help: "Skip directories that are already formatted, and format only the new ones.")
     var ignoreFormatted = false
 
     @Option(

@@ -12,7 +12,9 @@ import Vocabulary
 import WebConsole
 
 /// Runs a broker until it is told to stop.
-func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Bool = false) -> Never {
+func runBroker(_ properties: Properties, _ options: LoggingOptions, formats: Bool, mayMove: Bool = false)
+    -> Never
+{
     let signals = StopSignals()  // Before any other thread starts.
     let sink = LogSink(format: options.format)
     let threshold = LogThreshold(options.logLevel.level, reportingTo: sink)
@@ -35,7 +37,7 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
             var settings = try readSettings(properties, logger)
             let identity: NodeIdentity? = try NodeIdentity.prepareStart(&settings, logger)
             let node = try Node(
-                settings, logger: logger, mayMove: mayMove, console: WebConsole.routes,
+                settings, logger: logger, formats: formats, mayMove: mayMove, console: WebConsole.routes,
                 registry: RegistryServer.routes, joins: identity.map(JoinRoutes.make))
             if let identity { IdentityKeeper.start(identity, of: node, logger) }
             threshold.attach(to: node.broker.rootLogger)

@@ -14,20 +14,35 @@ struct Start: ParsableCommand {
             standard output when it is ready. Logs go to standard error. SIGTERM or SIGINT starts a controlled \
             shutdown, and another one at least half a second later exits immediately.
 
+            The broker refuses to start on empty log directories, which may be a missing volume. Create its \
+            storage with 'needletail format', or with --format at the first start.
+
             With --env, the broker reads the variables of the Apache, Confluent and Bitnami Kafka images, and \
             formats empty log directories.
 
             Examples:
+              needletail start config/broker.properties --format
               needletail start config/broker.properties
               needletail start broker.properties --override node.id=2 --override listeners=PLAINTEXT://127.0.0.1:9093
               KAFKA_NODE_ID=1 KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092 needletail start --env
             """)
 
     @OptionGroup var source: ConfigSourceOptions
+    @Flag(help: "Format empty log directories first. Pass it once, and keep it out of service files.")
+    var format: Bool = false
     @OptionGroup var logging: LoggingOptions
 
+    func validate() throws {
+        if format, source.env { throw ValidationError("--env formats empty log directories by itself. Remove --format.") }
+    }
+
     func run() throws {
-        runBroker(source.env ? FirstStartFormat.run(try source.environment()) : try source.properties().resolved, logging)
+        if source.env {
+            let environment: ContainerEnvironment = try source.environment()
+            runBroker(FirstStartFormat.run(environment), logging, formats: environment.formatsStorage)
+        }
+        let properties: Properties = try source.properties()
+        runBroker(format ? FirstStartFormat.run(properties) : properties.resolved, logging, formats: format)
     }
 }
 

@@ -25,7 +25,7 @@ import Testing
     }
 
     private func make(_ more: [String] = []) throws -> Node {
-        try Node(try settings(more), logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
+        try Node(try settings(more), logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }, formats: true)
     }
 
     /// ApiVersions, version 0, with a correlation id.

@@ -238,8 +238,8 @@ def test_start_names_a_missing_or_bad_file(tmp_path):
 def test_override_wins_over_the_file(tmp_path):
     file = tmp_path / "broker.properties"
     file.write_text(f"node.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\nlog.dirs={tmp_path}/data\n")
-    process = subprocess.Popen([binary(), "start", str(file), "--override", "node.id=7"], stdout=subprocess.PIPE,
-                               stderr=subprocess.DEVNULL)
+    process = subprocess.Popen([binary(), "start", str(file), "--format", "--override", "node.id=7"],
+                               stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     try:
         assert " id=7 " in process.stdout.readline().decode()
     finally:

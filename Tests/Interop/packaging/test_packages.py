@@ -84,6 +84,20 @@ def service_of(unit, root, directory, environment=PATH):
     return Service(directory, [*in_root(root, ids, cwd), *shlex.split(command)], environment)
 
 
+def refusal_of(service):
+    service.launch()
+    try:
+        assert service.process.wait(60) == 1
+    finally:
+        service.kill()
+    return service.log()
+
+
+def format_as_service(root):
+    ids = ":".join(inside(root, "getent", "passwd", "needletail").split(":")[2:4])
+    run(*in_root(root, ids, "/"), "needletail", "format", "/etc/needletail/broker.properties", env=PATH)
+
+
 def dpkg_install(root, deb):
     shutil.copy(deb, root / "tmp/package.deb")
     return inside(root, "dpkg", "--install", "/tmp/package.deb")
@@ -115,6 +129,8 @@ def test_the_deb_installs_upgrades_and_leaves_the_data(packages, newer_deb, root
     assert mentioned and all(Path(f"{root}{path}").is_file() for path in mentioned)
     edited = configuration.read_text() + LOW_DISK
     configuration.write_text(edited)
+    assert "needletail format" in refusal_of(service_of(root / UNIT, root, tmp_path / "service"))
+    format_as_service(root)
 
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind("\0notify")
@@ -159,6 +175,7 @@ def test_the_tarball_runs_with_only_glibc_and_openssl(packages, root, tmp_path):
     inside(root, "install", "-d", "-o", "needletail", "/var/lib/needletail")
     inside(root, "install", "-D", "/usr/local/share/needletail/broker.properties", "/etc/needletail/broker.properties")
     inside(root, "tee", "-a", "/etc/needletail/broker.properties", stdin=LOW_DISK)
+    format_as_service(root)
     with running(service_of(root / "usr/local" / UNIT, root, tmp_path / "service")):
         for codec in CODECS:
             inside(root, "needletail", "produce", "t", "--compression", codec, stdin=codec * 100 + "\n")

@@ -41,10 +41,10 @@ def test_the_place_of_a_journal_is_checked(tmp_path, journal, status, message):
         assert bool(done.returncode) == bool(status) and message in done.stdout + done.stderr
 
 
-def test_a_journal_in_memory_gets_a_warning(tmp_path):
+def test_a_journal_in_memory_is_refused(tmp_path):
     file = Broker(tmp_path, {"log.journal.dirs": "/dev/shm/journal"}, ["/usr/lib/no-such-logs"]).write_properties()
     done = needletail("config", "check", str(file))
-    assert "/dev/shm/journal is in memory" in done.stdout + done.stderr
+    assert done.returncode == 1 and "/dev/shm/journal is in memory" in done.stdout + done.stderr
 
 
 def test_a_lost_journal_is_an_error(new_cluster):

@@ -167,7 +167,8 @@ package final class LostReplicas: LoopService {
         // It may be the mount point of their volume, which would hide whatever is created there now.
         for index in loop.directories.indices where !withoutDirectory.isEmpty {
             guard let directory = loop.directories[index].directory else { continue }
-            loop.directories[index].mayBeUnmounted = directory.isNew || directory.rollback(from: image) != nil
+            loop.directories[index].mayBeUnmounted =
+                directory.storageEpoch == nil || directory.rollback(from: image) != nil
         }
         // Other replicas may already lead them.
         for key in corrupt.sorted() { topics.markChanged(key.topic, partition: key.partition) }

@@ -33,7 +33,12 @@ package struct MountTable {
 
     /// Whether a reboot erases the path, whose links must be resolved.
     package func isInMemory(_ path: String) -> Bool {
-        ["tmpfs", "ramfs"].contains(types[Self.deepest(of: Array(types.keys), containing: path) ?? "/"])
+        ["tmpfs", "ramfs"].contains(types[mountPoint(containing: path)])
+    }
+
+    /// The path's links must be resolved.
+    package func mountPoint(containing path: String) -> String {
+        Self.deepest(of: Array(types.keys), containing: path) ?? "/"
     }
 
     private static func deepest(of points: [String], containing path: String) -> String? {

@@ -14,9 +14,16 @@ package struct ContainerEnvironment {
     /// For the first start; see `FirstStartFormat`.
     private(set) var scramUsers: [ScramUserCredential] = []
     private(set) var initialVoters: [QuorumVoter]?
-    private(set) var formatsStorage = true
+    package private(set) var formatsStorage = true
 
     private var variables: EnvironmentVariables
+
+    /// What a broker starts with. Whoever runs a container chooses its volumes, and test containers have none.
+    package var startProperties: Properties {
+        var all: Properties = properties
+        all.setDefault(StorageProperties.allowVolatile.name, "true")
+        return all
+    }
 
     package static var processVariables: [String: String] {
         var variables: [String: String] = [:]

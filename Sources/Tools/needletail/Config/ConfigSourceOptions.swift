@@ -24,7 +24,7 @@ struct ConfigSourceOptions: ParsableArguments {
     }
 
     func properties() throws -> Properties {
-        guard !env, let file else { return try environment().properties }
+        guard !env, let file else { return try environment().startProperties }
         return try readProperties(file, override)
     }
 

@@ -1,5 +1,7 @@
 import ArgumentParser
+import Assembly
 import CommandSupport
+import Configuration
 import Server
 
 /// `needletail dev`: a broker, or a cluster of some, to play and develop with, with nothing to configure.
@@ -101,9 +103,10 @@ struct Dev: ParsableCommand {
         properties.setDefault("zookeeper.listeners", "127.0.0.1:\(zookeeperPort ?? (port == 0 ? 0 : 2181))")
         properties.setDefault("schema.registry.listener", "127.0.0.1:\(registryPort ?? (port == 0 ? 0 : 8081))")
         properties.setDefault("log.dirs", directory)
+        properties.setDefault(StorageProperties.allowVolatile.name, "true")
         // As in the configuration that Kafka comes with: nobody waits for more members to come.
         properties.setDefault("group.initial.rebalance.delay.ms", "0")
-        runBroker(properties, logging, mayMove: true)
+        runBroker(properties, logging, formats: true, mayMove: true)
     }
 
     /// The store is beside the data directory, so that it survives for a restore.

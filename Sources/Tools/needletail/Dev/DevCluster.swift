@@ -1,7 +1,9 @@
 import ArgumentParser
+import Assembly
 import CLinux
 import ClientRuntime
 import CommandSupport
+import Configuration
 import Glibc
 import Host
 import Logging
@@ -152,9 +154,8 @@ struct DevCluster {
         properties.setDefault("schema.registry.listener", address(ports.registry[place]))
         properties.setDefault("zookeeper.listeners", address(ports.zookeeper[place]))
         properties.setDefault("log.dirs", "\(directory)/\(id)")
+        properties.setDefault(StorageProperties.allowVolatile.name, "true")
         properties.setDefault("group.initial.rebalance.delay.ms", "0")
-        properties.setDefault("default.replication.factor", "\(min(3, count))")
-        properties.setDefault("min.insync.replicas", count < 3 ? "1" : "2")
         for (name, value) in security?.brokerProperties ?? [] { properties.setDefault(name, value) }
         return properties
     }

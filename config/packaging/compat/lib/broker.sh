@@ -4,12 +4,17 @@
 # The Apache and Confluent images write these files from the variables. Here they are empty, and --env takes their place.
 is_generated() { [[ $1 -ef /etc/kafka/kafka.properties || $1 -ef /opt/kafka/config/server.properties ]]; }
 
+# As with --env: whoever runs a container chooses its volumes, and Kafka's files name a directory in /tmp.
+allow_volatile=--override=log.dirs.allow.volatile=true
+
 choose_source() {  # FILE: sets $config_source to the arguments that select this configuration.
     config_source=("$1")
     if is_generated "$1"; then
         # Naming an empty file would hide the one in /mnt/shared/config.
         [ -s "$1" ] || config_source=()
         config_source+=(--env)
+    else
+        config_source+=("$allow_volatile")
     fi
 }
 
