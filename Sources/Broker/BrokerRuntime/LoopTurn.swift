@@ -17,6 +17,12 @@ package final class LoopTurn {
 
     package func begin(at now: Moment) { (self.now, systemTime) = (clock?.corrected(now) ?? now, now.timestamp) }
 
+    /// Takes a lock, so it is not for the request path.
+    package var clockHistory: ClockHistory { clock?.history(at: now.instant) ?? .steady }
+
+    /// The time against which to measure the age of stored data with that timestamp.
+    package func deletionTime(for stamp: Int64) -> Timestamp { clockHistory.deletionTime(for: stamp, at: now.expiryTime) }
+
     package func emit(_ effect: LoopEffect) { effects.append(effect) }
 
     package func log(_ level: LogLine.Level, _ message: String, _ fields: [(key: String, value: String)] = []) {

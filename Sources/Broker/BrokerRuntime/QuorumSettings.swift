@@ -42,6 +42,7 @@ package struct QuorumSettings: Sendable, Equatable {
     package var brokerHeartbeatMs: Int64
     package var clockSkewMaxMs: Int64
     package var clockJumpHoldMs: Int64
+    package var clockJumpTrustMs: Int64
     package var snapshotBytes: Int64
     /// `metadata.log.max.snapshot.interval.ms`; nil: never for time's sake.
     package var snapshotMs: Int64?
@@ -57,6 +58,7 @@ package struct QuorumSettings: Sendable, Equatable {
         brokerHeartbeatMs = values[QuorumProperties.brokerHeartbeatIntervalMs]
         clockSkewMaxMs = values[QuorumProperties.clockSkewMaxMs]
         clockJumpHoldMs = values[QuorumProperties.clockJumpHoldMs]
+        clockJumpTrustMs = values[QuorumProperties.clockJumpTrustMs]
         snapshotBytes = values[QuorumProperties.maxRecordBytesBetweenSnapshots]
         restartWaitMs = values[QuorumProperties.restartWaitMs]
         trustsLocalLog = values[QuorumProperties.trustLocalLog]

@@ -12,12 +12,14 @@ package struct PartitionStorage {
     /// What retention may delete, apart from segments below the log start offset.
     package struct RetentionScope {
         fileprivate let time: Timestamp
+        fileprivate let history: ClockHistory
         fileprivate let expiryEnd: Offset
         fileprivate let appliesPolicy: Bool
 
         /// - Parameter expiryEnd: `retention.ms` deletes nothing from this offset on.
         /// - Parameter appliesPolicy: false on a follower, which deletes only what its leader has deleted.
-        package init(at time: Timestamp, expiryEnd: Offset, appliesPolicy: Bool) {
+        package init(at time: Timestamp, history: ClockHistory, expiryEnd: Offset, appliesPolicy: Bool) {
+            self.history = history
             (self.time, self.expiryEnd, self.appliesPolicy) = (time, expiryEnd, appliesPolicy)
         }
     }
@@ -121,9 +123,11 @@ package struct PartitionStorage {
         }
     }
 
-    package func expiry(at time: Timestamp) throws(Failure) -> (start: Offset, expiry: LogExpiry?) {
+    package func expiry(at time: Timestamp, history: ClockHistory) throws(Failure) -> (
+        start: Offset, expiry: LogExpiry?
+    ) {
         try partition.withLog { log, highWatermark throws(LogError) in
-            (log.startOffset, try log.expiry(now: time, highWatermark: highWatermark))
+            (log.startOffset, try log.expiry(now: time, highWatermark: highWatermark, history: history))
         }
     }
 
@@ -132,7 +136,7 @@ package struct PartitionStorage {
         try partition.withLog { log, highWatermark throws(LogError) in
             try log.startAfterRetention(
                 now: scope.time, highWatermark: scope.appliesPolicy ? highWatermark : log.startOffset,
-                expiryEnd: scope.expiryEnd)
+                expiryEnd: scope.expiryEnd, history: scope.history)
         }
     }
 
@@ -148,15 +152,16 @@ package struct PartitionStorage {
             }
             if scope.appliesPolicy,
                 let start = try log.startAfterRetention(
-                    now: scope.time, highWatermark: highWatermark, expiryEnd: scope.expiryEnd),
+                    now: scope.time, highWatermark: highWatermark, expiryEnd: scope.expiryEnd,
+                    history: scope.history),
                 start > log.startOffset
             {
                 partition.willDelete(upTo: start)
             }
             let deleted = try log.applyRetention(
                 now: scope.time, highWatermark: scope.appliesPolicy ? highWatermark : log.startOffset,
-                expiryEnd: scope.expiryEnd)
-            log.expireProducers(now: scope.time)
+                expiryEnd: scope.expiryEnd, history: scope.history)
+            log.expireProducers(now: scope.time, history: scope.history)
             try log.refreshIdleSnapshot()
             _ = try log.removeDeletedFiles(now: now, isUrgent: partition.disk.standing == .full)
             return (
@@ -171,7 +176,10 @@ package struct PartitionStorage {
 
     /// - Parameter settled: the checkpointed recovery point.
     /// - Returns: `isBlocked` if an expired tombstone or marker waits for another replica.
-    package func planCompaction(settled: Offset, limit: RemovalLimit, storesRemovals: Bool, now: Timestamp)
+    package func planCompaction(
+        settled: Offset, limit: RemovalLimit, storesRemovals: Bool, now: Timestamp,
+        history: ClockHistory = .steady
+    )
         throws(Failure)
         -> (need: Log.CompactionNeed, marks: LogMarks, isBlocked: Bool)
     {
@@ -183,6 +191,7 @@ package struct PartitionStorage {
             if tier.holdsCompaction || tier.hasRemoteRecords {
                 return (.none, LogMarks(log, highWatermark: highWatermark), false)
             }
+            let limit = limit.aging(by: history, deleteRetentionMs: log.config.deleteRetentionMs)
             let need = try log.compactionNeed(
                 now: now, highWatermark: highWatermark, settled: settled, limit: limit)
             do throws(DiskError) { if storesRemovals { try log.storeRemovals() } } catch {

@@ -109,8 +109,10 @@ struct TokenController {
 
 extension Controller {
     /// The records that remove expired delegation tokens, at most one batch of them.
-    package func removeExpiredTokens(at now: Timestamp) -> [MetadataRecord] {
-        image.credentials.tokens { $0.expiresAtMs < now.milliseconds }
-            .prefix(Self.recordsPerBatchMax).map { .delegationTokenDeleted(id: $0.id) }
+    package func removeExpiredTokens(at now: Timestamp, history: ClockHistory = .steady) -> [MetadataRecord] {
+        image.credentials.tokens {
+            $0.expiresAtMs < history.deletionTime(for: $0.issuedAtMs, at: now).milliseconds
+        }
+        .prefix(Self.recordsPerBatchMax).map { .delegationTokenDeleted(id: $0.id) }
     }
 }

@@ -54,7 +54,11 @@ package enum QuorumProperties {
     )
     package static let clockJumpHoldMs: Setting<Int64> = .init(
         "clock.jump.hold.ms", 3_600_000, in: .atLeast(0), as: .int,
-        "How long, at most, expiry ignores a jump of the wall clock on a node that has no other voter to compare with. After a long outage, its deletions wait a quarter of this. Needletail only."
+        "How long, at most, timeouts and scheduled delivery ignore a jump of the wall clock on a node that has no other voter to compare with. Needletail only."
+    )
+    package static let clockJumpTrustMs: Setting<Int64> = .init(
+        "clock.jump.trust.ms", 600_000, in: .atLeast(0),
+        "The largest unconfirmed jump of the wall clock, or outage of a sole broker, that counts towards the age of stored data. After a larger one, earlier data ages by running time. Needletail only."
     )
     package static let maxRecordBytesBetweenSnapshots: Setting<Int64> = .init(
         "metadata.log.max.record.bytes.between.snapshots", 20 << 20, in: .atLeast(1),
@@ -68,7 +72,8 @@ package enum QuorumProperties {
     private static let applied: [any AnySetting] = [
         processRoles, controllerListenerNames, controllerListenerAllowAnonymous, voters, electionTimeoutMs,
         restartWaitMs, trustLocalLog, leaderElectionWaitMs, brokerHeartbeatIntervalMs, brokerSessionTimeoutMs,
-        clockSkewMaxMs, clockJumpHoldMs, maxRecordBytesBetweenSnapshots, maxSnapshotIntervalMs,
+        clockSkewMaxMs, clockJumpHoldMs, clockJumpTrustMs, maxRecordBytesBetweenSnapshots,
+        maxSnapshotIntervalMs,
         Setting<[String]>(
             "controller.quorum.bootstrap.servers", [],
             "Controller listeners of some quorum members as host:port, used to find the quorum."),

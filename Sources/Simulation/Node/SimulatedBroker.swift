@@ -121,6 +121,8 @@ enum SimulatedBroker {
         config.properties.merge(options.properties) { _, given in given }
         // Workloads end by moving all clocks forward, which a node that cannot compare clocks would doubt for an hour.
         if !options.liveness.isEnabled { config.quorum.clockJumpHoldMs = clockJumpHoldMs }
+        // That move stands for hours of waiting, so it must age the data. The clock faults of a month remain unconfirmed.
+        config.quorum.clockJumpTrustMs = 14 * FaultPlan.clockSkewMaxMs
         config.dataLoops = options.dataLoops
         let address = node.network.addresses.address(ofBroker:)
         config.nodeID = BrokerID(Int32(node.number))

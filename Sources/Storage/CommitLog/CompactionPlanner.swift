@@ -44,13 +44,13 @@ struct CompactionPlanner {
             }
         }
         let stable = log.reader.lastStableOffset(highWatermark: highWatermark)
-        let oldEnough = now.milliseconds.subtracting(config.minCompactionLagMs)
         let closed = segments.indices.dropLast().prefix { index in
             let end = segments.endOffset(at: index)
             if config.minCompactionLagMs == 0 || end <= progress.cleanOffset { return end <= stable }
             // Whatever its timestamp says, no record is younger than the next segment.
-            return end <= stable
-                && min(segments[index].maxTimestamp, segments[index + 1].createdAt.milliseconds) <= oldEnough
+            let newest: Int64 = min(segments[index].maxTimestamp, segments[index + 1].createdAt.milliseconds)
+            let time: Int64 = limit.history.deletionTime(for: newest, at: now).milliseconds
+            return end <= stable && newest <= time.subtracting(config.minCompactionLagMs)
         }
         let ready = closed.prefix { segments.endOffset(at: $0) <= settled }
         if let reason = try reason(toCompact: ready) {

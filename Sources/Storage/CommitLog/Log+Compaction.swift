@@ -29,7 +29,9 @@ extension Log {
 
     /// Whether an expired tombstone or marker waits for another replica.
     package func isRemovalBlocked(by limit: RemovalLimit, now: Timestamp) -> Bool {
-        compaction.progress.pending.contains { $0.horizon <= now.milliseconds && !limit.allows($0, now: now) }
+        compaction.progress.pending.contains {
+            $0.horizon <= limit.time(for: $0, at: now) && !limit.allows($0, now: now)
+        }
     }
 
     /// Puts the prepared segment in the place of `old`.

@@ -6,7 +6,10 @@ extension Log {
 
     /// Deletes segments by the log start offset, `retention.ms` and `retention.bytes`, up to the high watermark.
     /// - Parameter expiryEnd: `retention.ms` deletes nothing from this offset on.
-    package func applyRetention(now: Timestamp, highWatermark: Offset, expiryEnd: Offset = Offset(.max))
+    package func applyRetention(
+        now: Timestamp, highWatermark: Offset, expiryEnd: Offset = Offset(.max),
+        history: ClockHistory = .steady
+    )
         throws(LogError) -> [DeletedSegment]
     {
         let before = (first: segments[0].log, count: segmentCount)
@@ -17,7 +20,8 @@ extension Log {
             }
             var deleted = try delete(first: retention.count(below: startOffset), .logStart, now: now)
             deleted += try delete(
-                first: retention.countExpired(at: now, upTo: min(highWatermark, expiryEnd)), .time, now: now)
+                first: RetentionPolicy(self, history: history).countExpired(
+                    at: now, upTo: min(highWatermark, expiryEnd)), .time, now: now)
             deleted += try delete(first: retention.countExcess(upTo: highWatermark), .size, now: now)
             return deleted
         } catch {
@@ -27,20 +31,25 @@ extension Log {
 
     /// Lets the caller checkpoint the new start without holding the partition's lock.
     /// - Returns: nil if `applyRetention` would delete nothing.
-    package func startAfterRetention(now: Timestamp, highWatermark: Offset, expiryEnd: Offset = Offset(.max))
+    package func startAfterRetention(
+        now: Timestamp, highWatermark: Offset, expiryEnd: Offset = Offset(.max),
+        history: ClockHistory = .steady
+    )
         throws(LogError) -> Offset?
     {
-        let expired = try countExpired(at: now, upTo: min(highWatermark, expiryEnd))
+        let expired = try countExpired(at: now, history, upTo: min(highWatermark, expiryEnd))
         let count = max(
             retention.count(below: startOffset), expired, retention.countExcess(upTo: highWatermark))
         return count == 0 ? nil : segments.startOffset(at: count)
     }
 
     /// How far local retention would delete, among the segments that end at or before `limit`.
-    package func evictionEnd(now: Timestamp, latestTime: Timestamp, upTo limit: Offset) throws(LogError)
+    package func evictionEnd(
+        now: Timestamp, latestTime: Timestamp, upTo limit: Offset, history: ClockHistory = .steady
+    ) throws(LogError)
         -> Offset
     {
-        let policy = RetentionPolicy(self, localAt: latestTime)
+        let policy = RetentionPolicy(self, localAt: latestTime, history: history)
         do {
             return segments.startOffset(
                 at: max(try policy.countExpired(at: now, upTo: limit), policy.countExcess(upTo: limit)))
@@ -70,11 +79,12 @@ extension Log {
     }
 
     /// Nil if `retention.ms` would not move the log's start.
-    package func expiry(now: Timestamp, highWatermark: Offset) throws(LogError) -> LogExpiry? {
+    package func expiry(now: Timestamp, highWatermark: Offset, history: ClockHistory = .steady)
+        throws(LogError) -> LogExpiry?
+    {
         func end(olderBy extraMs: Int64) throws(LogError) -> Offset {
             segments.startOffset(
-                at: try countExpired(
-                    at: Timestamp(milliseconds: now.milliseconds - extraMs), upTo: highWatermark))
+                at: try countExpired(at: now, history, upTo: highWatermark, olderBy: extraMs))
         }
         guard config.cleanupDelete, case let expired = try end(olderBy: 0), expired > startOffset else {
             return nil
@@ -86,8 +96,13 @@ extension Log {
             shareRetentionMs: config.shareRetentionMs)
     }
 
-    private func countExpired(at time: Timestamp, upTo limit: Offset) throws(LogError) -> Int {
-        do { return try retention.countExpired(at: time, upTo: limit) } catch { throw .disk(error) }
+    private func countExpired(
+        at time: Timestamp, _ history: ClockHistory, upTo limit: Offset, olderBy extraMs: Int64 = 0
+    ) throws(LogError) -> Int {
+        let policy = RetentionPolicy(self, history: history)
+        do { return try policy.countExpired(at: time, upTo: limit, olderBy: extraMs) } catch {
+            throw .disk(error)
+        }
     }
 
     /// When `rollIfDue`, `applyRetention` or `expireProducers` is next due without further appends.
@@ -102,8 +117,8 @@ extension Log {
 
     // MARK: - Producers
 
-    package func expireProducers(now: Timestamp) {
-        sequencer.expireProducers(config, now: now)
+    package func expireProducers(now: Timestamp, history: ClockHistory = .steady) {
+        sequencer.expireProducers(config, now: now, history: history)
         publishAppendTimes()
     }
 

@@ -220,8 +220,9 @@ struct ProducerStates: Equatable, Sendable {
 
     /// Forgets producers that have been silent for `limit` milliseconds and have no transaction open (KIP-854).
     /// - Returns: whether there were any.
-    mutating func expire(now: Timestamp, limit: Int64) -> Bool {
-        let (before, cutoff) = (states.count, now.milliseconds.subtracting(limit))
+    mutating func expire(now: Timestamp, limit: Int64, history: ClockHistory = .steady) -> Bool {
+        // By the clock of the oldest producer. The next call finds those of a later period.
+        let (before, cutoff) = (states.count, history.deletionTime(for: idleSince, at: now).milliseconds.subtracting(limit))
         guard idleSince <= cutoff else { return false }
         var (expiredEnd, firstKept, oldestKept) = (times.end(at: cutoff), Int64.max, Int64.max)
         states = states.filter { _, state in

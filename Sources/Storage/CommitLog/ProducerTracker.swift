@@ -47,8 +47,8 @@ package struct ProducerTracker: Equatable, Sendable {
 
     package mutating func skip(to end: Offset) { offset = max(offset, end) }
 
-    package mutating func expire(afterMs limit: Int64, now: Timestamp) {
-        _ = states.expire(now: now, limit: limit)
+    package mutating func expire(afterMs limit: Int64, now: Timestamp, history: ClockHistory = .steady) {
+        _ = states.expire(now: now, limit: limit, history: history)
     }
 
     /// What the remaining producers show of the ages of the batches.

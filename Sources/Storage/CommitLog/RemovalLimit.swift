@@ -1,6 +1,6 @@
 package import Vocabulary
 
-/// Which expired tombstones and markers the other replicas allow compaction to remove.
+/// Which expired tombstones and markers the clock and the other replicas allow compaction to remove.
 ///
 /// The limit only spares a replica a full copy. `RemovalHistory` keeps it correct whatever was removed.
 package struct RemovalLimit: Equatable, Sendable {
@@ -12,6 +12,9 @@ package struct RemovalLimit: Equatable, Sendable {
     private let absenceMaxMs: Int64
     /// The batch that ends here has the log's last record, and stays.
     private(set) var keptEnd: Offset = Offset(.max)
+    private(set) var history: ClockHistory = .steady
+    /// How long before its horizon a batch was stamped with it.
+    private var deleteRetentionMs: Int64 = 0
 
     package static let unlimited = RemovalLimit(replicated: Offset(.max), absenceMaxMs: 0)
 
@@ -28,10 +31,23 @@ package struct RemovalLimit: Equatable, Sendable {
         return limit
     }
 
+    package func aging(by history: ClockHistory, deleteRetentionMs: Int64) -> RemovalLimit {
+        var limit = self
+        limit.history = history
+        limit.deleteRetentionMs = deleteRetentionMs
+        return limit
+    }
+
+    /// The time to compare the removal's horizon with.
+    func time(for removal: PendingRemoval, at now: Timestamp) -> Int64 {
+        history.deletionTime(for: removal.horizon.subtracting(deleteRetentionMs), at: now).milliseconds
+    }
+
     func allows(_ removal: PendingRemoval, now: Timestamp) -> Bool {
-        guard removal.horizon <= now.milliseconds, removal.end < keptEnd else { return false }
+        let time: Int64 = self.time(for: removal, at: now)
+        guard removal.horizon <= time, removal.end < keptEnd else { return false }
         if removal.end <= replicated || Canary.tombstonesIgnoreReplicas.isChosen { return true }
-        return removal.end <= copied && removal.horizon.adding(absenceMaxMs) <= now.milliseconds
+        return removal.end <= copied && removal.horizon.adding(absenceMaxMs) <= time
     }
 }
 

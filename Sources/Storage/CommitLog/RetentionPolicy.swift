@@ -14,10 +14,12 @@ struct RetentionPolicy {
     private let config: LogConfig
     private let sizeBytes: Int64
     private let times: AppendTimes
+    private let history: ClockHistory
 
     /// - Parameter latestTime: selects `local.retention.ms` and `local.retention.bytes`, for records that the bucket
     ///   keeps. It is the latest plausible time, whereas expiry goes by the earliest.
-    init(_ log: Log, localAt latestTime: Timestamp? = nil) {
+    init(_ log: Log, localAt latestTime: Timestamp? = nil, history: ClockHistory = .steady) {
+        self.history = history
         let isLocal = latestTime != nil
         times = log.sequencer.producers.times
         self.latestTime = log.config.isTiered ? latestTime : nil
@@ -29,10 +31,12 @@ struct RetentionPolicy {
     func count(below start: Offset) -> Int { segments.index(for: start) }
 
     /// By `retention.ms`, among the segments that end at or before `limit`.
-    func countExpired(at now: Timestamp, upTo limit: Offset) throws(DiskError) -> Int {
+    func countExpired(at now: Timestamp, upTo limit: Offset, olderBy extraMs: Int64 = 0) throws(DiskError)
+        -> Int
+    {
         guard config.cleanupDelete, config.retentionMs >= 0 else { return 0 }
         var count = 0
-        while isCandidate(count, limit), try isExpired(count, at: now) { count += 1 }
+        while isCandidate(count, limit), try isExpired(count, at: now, olderBy: extraMs) { count += 1 }
         return count
     }
 
@@ -72,7 +76,8 @@ struct RetentionPolicy {
         index < segments.count - (segments.active.size == 0 ? 1 : 0) && segments.endOffset(at: index) <= limit
     }
 
-    private func isExpired(_ index: Int, at now: Timestamp) throws(DiskError) -> Bool {
+    private func isExpired(_ index: Int, at now: Timestamp, olderBy extraMs: Int64) throws(DiskError) -> Bool
+    {
         let segment = segments[index]
         // Compaction may have emptied it.
         if segment.size == 0 { return true }
@@ -80,9 +85,9 @@ struct RetentionPolicy {
         if let latestTime, segment.maxTimestamp > latestTime.milliseconds + Self.clockSkewMaxMs {
             return true
         }
-        guard now.milliseconds.subtracting(newestTime(at: index)) > config.retentionMs else {
-            return false
-        }
+        let newest: Int64 = newestTime(at: index)
+        let time: Int64 = history.deletionTime(for: newest, at: now).milliseconds.subtracting(extraMs)
+        guard time.subtracting(newest) > config.retentionMs else { return false }
         // The time index has no checksum.
         if let named = try? segments.header(at: segment.maxTimestampOffset),
             named.lastOffset == segment.maxTimestampOffset.value,
@@ -91,7 +96,7 @@ struct RetentionPolicy {
             try indexes.rebuild(segment)
             return false
         }
-        return try !hasUnindexedRecords(in: segment, since: now.milliseconds.subtracting(config.retentionMs))
+        return try !hasUnindexedRecords(in: segment, since: time.subtracting(config.retentionMs))
     }
 
     /// Records without a timestamp count from their append or, if that is unknown, from when the segment was opened.

@@ -101,10 +101,14 @@ package final class SavedTails: Sendable {
 
     /// Forgets the tails that are at least `retentionMs` old, except unresolved ones.
     /// - Returns: their directories, for the caller to remove.
-    package func takeExpired(retentionMs: Int64, now: Timestamp) -> [(name: String, state: State)] {
-        let limit = now.milliseconds.subtracting(retentionMs)
-        return tails.withLock { tails in
-            let expired = tails.filter { $1.savedAt <= limit && $1.state != .unresolved }
+    package func takeExpired(retentionMs: Int64, now: Timestamp, history: ClockHistory = .steady) -> [(
+        name: String, state: State
+    )] {
+        tails.withLock { tails in
+            let expired = tails.filter { _, tail in
+                let time: Timestamp = history.deletionTime(for: tail.savedAt, at: now)
+                return tail.savedAt <= time.milliseconds.subtracting(retentionMs) && tail.state != .unresolved
+            }
             for name in expired.keys { tails[name] = nil }
             return expired.sorted { $0.key < $1.key }.map { ($0.key, $0.value.state) }
         }

@@ -207,9 +207,9 @@ struct Sequencer {
             graceEnd(config, now: now), producers.idleSince.adding(producerExpirationMs(config)).adding(1))
     }
 
-    mutating func expireProducers(_ config: LogConfig, now: Timestamp) {
+    mutating func expireProducers(_ config: LogConfig, now: Timestamp, history: ClockHistory = .steady) {
         guard now.milliseconds >= graceEnd(config, now: now) else { return }
-        _ = producers.expire(now: now, limit: producerExpirationMs(config))
+        _ = producers.expire(now: now, limit: producerExpirationMs(config), history: history)
         chargeMemory()
     }
 

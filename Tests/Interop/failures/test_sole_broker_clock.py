@@ -14,8 +14,9 @@ from Support.formats.wire import Connection, batch
 pytestmark = pytest.mark.skipif(not shutil.which("cc"), reason="no C compiler for the fault library")
 
 
-def test_a_start_with_a_wrong_clock_deletes_nothing_until_the_hold_ends(new_cluster):
-    cluster = new_cluster(1, {"log.retention.check.interval.ms": 100, "offsets.retention.check.interval.ms": 100})
+def test_a_start_with_a_wrong_clock_deletes_nothing_unless_the_operator_trusts_it(new_cluster):
+    checks = {"log.retention.check.interval.ms": 100, "offsets.retention.check.interval.ms": 100}
+    cluster = new_cluster(1, checks | {"clock.jump.hold.ms": 1000, "offsets.retention.minutes": 10080})
     server = cluster.servers[0]
     preload_faults(cluster.directory, [server])
     cluster.start()
@@ -27,18 +28,21 @@ def test_a_start_with_a_wrong_clock_deletes_nothing_until_the_hold_ends(new_clus
     cluster.commit("group", dated.name, 1)
     eventually((server.log_dirs[0] / "last-run-time").exists, 30)
 
-    server.stop()
-    set_fault(server, clock_seconds=30 * DAY)
-    server.start()
-    eventually(lambda: logged(server, "down for long, or its clock is wrong"), 30, what="the warning")
-    time.sleep(2)  # Many checks of retention and expiry.
-    with Connection(server.address) as connection:
-        assert connection.produce(undated.name, 0, retried) == (0, 0)
-    assert [cluster.values(topic.name) for topic in (dated, undated)] == [{0: [b"kept"]}] * 2
-    assert cluster.committed("group", dated.name) == 1
+    # A wrong clock, a restart with it, and its correction.
+    for days, warnings in [(30, 1), (30, 1), (0, 2)]:
+        server.stop()
+        set_fault(server, clock_seconds=days * DAY)
+        server.start()
+        time.sleep(2)  # Many checks of retention and expiry.
+        assert len(logged(server, "WARN", "ages by running time")) == warnings
+        with Connection(server.address) as connection:
+            assert connection.produce(undated.name, 0, retried) == (0, 0)
+        assert [cluster.values(topic.name) for topic in (dated, undated)] == [{0: [b"kept"]}] * 2
+        assert cluster.committed("group", dated.name) == 1
 
     server.stop()
-    server.properties["clock.jump.hold.ms"] = 1000
+    set_fault(server, clock_seconds=30 * DAY)
+    server.properties["clock.jump.trust.ms"] = 31 * DAY * 1000
     server.start()
     eventually(lambda: not any(cluster.values(topic.name)[0] for topic in (dated, undated)), 30)
     eventually(lambda: cluster.committed("group", dated.name) < 0, 30)

@@ -65,6 +65,20 @@ struct CompactedCopyTests {
         #expect(!follower.canContinue(from: leader.source()))
     }
 
+    @Test func `a tombstone expires by running time after a jump of the clock`() throws {
+        try deleteWhileAway()
+        let jumpMs: Int64 = 86_400_000
+        var history = ClockHistory(reading: 0, at: Instant(nanoseconds: 0))
+        _ = history.follow(Timestamp(milliseconds: jumpMs), at: Instant(nanoseconds: 0), trusting: 0...0)
+        for (runningMs, kept) in [(999, ["b=1", "a=", "c=1"]), (1000, ["b=1", "c=1"])] as [(Int64, [String])]
+        {
+            let later: ClockHistory = history.continued(to: Instant(nanoseconds: runningMs * 1_000_000))
+            let limit: RemovalLimit = RemovalLimit.unlimited.aging(by: later, deleteRetentionMs: 1000)
+            try leader.compact(at: Timestamp(milliseconds: jumpMs + runningMs), limit: limit)
+            #expect(try leader.contents() == kept)
+        }
+    }
+
     @Test func `a tombstone that arrives expired gives consumers their time`() throws {
         try deleteWhileAway()
         try follower.fetch(from: leader)

@@ -21,8 +21,8 @@ package final class ClusterClock: Sendable {
         /// The offsets between which the true time lies.
         package let plausible: ClosedRange<Int64>
         package let basis: Basis
-        /// The offset that the clock would have if the broker had never been down, while deletions go by it.
-        package var withoutOutage: Int64?
+        /// Nil while the first comparison is pending.
+        package var history: ClockHistory?
 
         package init(local: Int64, plausible: ClosedRange<Int64>, basis: Basis) {
             (self.local, self.plausible, self.basis) = (local, plausible, basis)
@@ -50,7 +50,7 @@ package final class ClusterClock: Sendable {
 
     package func publish(_ new: Estimate) {
         estimate.withLock { $0 = new }
-        let isTrusted: Bool = new.errorMs == 0 && new.basis != .pending && new.withoutOutage == nil
+        let isTrusted: Bool = new.errorMs == 0 && new.basis != .pending
         trusted.store(isTrusted ? new.local : Self.untrusted, ordering: .releasing)
     }
 
@@ -68,7 +68,11 @@ package final class ClusterClock: Sendable {
         let base = now.timestamp.milliseconds - local
         return Moment(
             instant: now.instant, timestamp: Timestamp(milliseconds: base + latest),
-            expiryTime: Timestamp(milliseconds: base + earliest),
-            deletionTime: Timestamp(milliseconds: base + min(earliest, estimate.withoutOutage ?? earliest)))
+            expiryTime: Timestamp(milliseconds: base + earliest))
+    }
+
+    /// Nil while the first comparison is pending.
+    package func history(at instant: Instant) -> ClockHistory? {
+        estimate.withLock { $0?.history }?.continued(to: instant)
     }
 }

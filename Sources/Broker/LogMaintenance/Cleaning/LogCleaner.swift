@@ -54,7 +54,7 @@ package final class LogCleaner: MetadataObserver {
     private func startIfDue(in index: Int) {
         // Compaction both sets and applies delete horizons, so neither end of an uncertain time is safe.
         let now = loop.turn.now
-        if now.timestamp.milliseconds - now.deletionTime.milliseconds > Self.clockDoubtMaxMs { return }
+        if now.timestamp.milliseconds - now.expiryTime.milliseconds > Self.clockDoubtMaxMs { return }
         let cleaning: LogCleaning
         switch schedules[index].nextTask(at: loop.now) {
         case nil: return
@@ -86,7 +86,8 @@ package final class LogCleaner: MetadataObserver {
             bytesPerSecond: configs[LogProperties.cleanerIOMaxBytesPerSecond] / Double(runningCount + 1),
             absenceMaxMs: configs[LogProperties.cleanerReplicaAbsenceMaxMs],
             fencedBrokers: Set(loop.image.brokersByID.filter(\.isFenced).map(\.id)),
-            storesRemovals: loop.image.metadataVersion >= .coordinatedCompaction)
+            storesRemovals: loop.image.metadataVersion >= .coordinatedCompaction,
+            clockHistory: loop.turn.clockHistory)
     }
 
     private func candidates(in index: Int) -> [LogCleaning.Candidate] {

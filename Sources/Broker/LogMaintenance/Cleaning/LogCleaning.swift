@@ -16,6 +16,7 @@ final class LogCleaning: Work, @unchecked Sendable {
         let absenceMaxMs: Int64
         let fencedBrokers: Set<BrokerID>
         let storesRemovals: Bool
+        let clockHistory: ClockHistory
     }
 
     let isSurvey: Bool
@@ -93,7 +94,7 @@ final class LogCleaning: Work, @unchecked Sendable {
         let settled = checkpoints.marks(of: partition.id, partition.topicID).recoveryPoint ?? 0
         let limit = partition.removalLimit(fenced: settings.fencedBrokers, absenceMaxMs: settings.absenceMaxMs, now: now.instant)
         do {
-            let (need, marks, isBlocked) = try partition.storage.planCompaction(settled: settled, limit: limit, storesRemovals: settings.storesRemovals, now: time)
+            let (need, marks, isBlocked) = try partition.storage.planCompaction(settled: settled, limit: limit, storesRemovals: settings.storesRemovals, now: time, history: settings.clockHistory)
             if isBlocked { blocked.append(partition) }
             guard settings.isEnabled || partition.reader?.needsRepair == true else { return nil }
             switch need {

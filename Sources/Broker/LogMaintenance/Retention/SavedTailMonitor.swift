@@ -54,7 +54,8 @@ final class SavedTailMonitor {
         let isFull = disk.standing == .full
         let retentionMs =
             isFull ? .min : loop.configs[LogProperties.truncatedRetentionMs]
-        let expired = disk.savedTails?.takeExpired(retentionMs: retentionMs, now: loop.turn.now.deletionTime)
+        let expired = disk.savedTails?.takeExpired(
+            retentionMs: retentionMs, now: loop.turn.now.expiryTime, history: loop.turn.clockHistory)
         for (name, state) in expired ?? [] {
             loop.log(
                 isFull || state == .unknown ? .warning : .info, "Deleting a saved copy of truncated records.",

@@ -117,9 +117,11 @@ package struct PartitionTier {
 
     /// How far the local copy may be deleted now.
     /// - Returns: also how far it could go if everything were uploaded.
-    package func evictionEnd(at time: Timestamp, latestTime: Timestamp) throws(Partition.Failure) -> (
-        end: Offset, wanted: Offset
-    ) {
+    package func evictionEnd(at time: Timestamp, latestTime: Timestamp, history: ClockHistory)
+        throws(Partition.Failure) -> (
+            end: Offset, wanted: Offset
+        )
+    {
         let state = state
         return try partition.withLog { log, highWatermark throws(LogError) in
             let deleted = min(state.log?.start ?? 0, highWatermark)
@@ -129,11 +131,11 @@ package struct PartitionTier {
                 ? highWatermark : min(state.log?.evictableEnd ?? 0, highWatermark)
             // Only a local retention takes a timestamp in the future for expired.
             let latestTime = log.config.evictsUploadedRecords ? latestTime : Timestamp(milliseconds: .max / 2)
-            let end = try log.evictionEnd(now: time, latestTime: latestTime, upTo: limit)
+            let end = try log.evictionEnd(now: time, latestTime: latestTime, upTo: limit, history: history)
             let keepsAll = state.holdsEviction || log.config.tiering?.isDefaultBackup == true
             return (
                 keepsAll ? deleted : max(deleted, end),
-                try log.evictionEnd(now: time, latestTime: latestTime, upTo: highWatermark)
+                try log.evictionEnd(now: time, latestTime: latestTime, upTo: highWatermark, history: history)
             )
         }
     }
@@ -156,12 +158,12 @@ package struct PartitionTier {
     }
 
     /// What the total retention would delete of the local segments alone.
-    package func localExpiry(at time: Timestamp) throws(Partition.Failure) -> (
+    package func localExpiry(at time: Timestamp, history: ClockHistory) throws(Partition.Failure) -> (
         byTime: LogExpiry?, bySize: Offset?
     ) {
         try partition.withLog { log, highWatermark throws(LogError) in
             (
-                try log.expiry(now: time, highWatermark: highWatermark),
+                try log.expiry(now: time, highWatermark: highWatermark, history: history),
                 log.excessEnd(highWatermark: highWatermark)
             )
         }

@@ -120,7 +120,8 @@ package final class IOScheduler {
         if due.isEmpty { return }
         let order = MaintenanceRound.Order(
             directory: directory, chores: due.map { ($0, .checkpoint) }, changed: [])
-        let round = MaintenanceRound(order, nil, lagMaxMs: loop.schedule.lagMaxMs, now: loop.turn.now)
+        let round = MaintenanceRound(
+            order, nil, lagMaxMs: loop.schedule.lagMaxMs, now: loop.turn.now, history: loop.turn.clockHistory)
         isCheckpointing = true
         loop.work.run(round, in: .maintenance(disk)) { [unowned self] in
             isCheckpointing = false

@@ -33,6 +33,7 @@ package final class MaintenanceRound: Work, @unchecked Sendable {
     private let checkpoints: Checkpoints?
     private let now: Timestamp
     private let expiryTime: Timestamp
+    private let history: ClockHistory
     private let instant: Instant
     private let lagMaxMs: Int64
     private let fenced: [BrokerID]
@@ -62,13 +63,14 @@ package final class MaintenanceRound: Work, @unchecked Sendable {
     private static let stepVisits = 64
 
     /// - Parameter checkpoints: nil: the directory is offline.
-    package init(_ order: Order, _ checkpoints: Checkpoints?, lagMaxMs: Int64, fenced: [BrokerID] = [], hasShareGroups: Bool = false, now: Moment) {
+    package init(_ order: Order, _ checkpoints: Checkpoints?, lagMaxMs: Int64, fenced: [BrokerID] = [], hasShareGroups: Bool = false, now: Moment, history: ClockHistory) {
         self.hasShareGroups = hasShareGroups
         self.fenced = fenced
         self.order = order
         self.checkpoints = checkpoints
         self.now = now.timestamp
-        expiryTime = now.deletionTime
+        expiryTime = now.expiryTime
+        self.history = history
         instant = now.instant
         self.lagMaxMs = lagMaxMs
     }
@@ -116,7 +118,7 @@ package final class MaintenanceRound: Work, @unchecked Sendable {
             return sights.append((partition, status))
         }
         if isTiered || needsTrim, !partition.tier.isRestoring { evict(from: partition) }
-        let scope = PartitionStorage.RetentionScope(at: expiryTime, expiryEnd: decides ? expiryEnd(of: partition) : Offset(.max), appliesPolicy: decides)
+        let scope = PartitionStorage.RetentionScope(at: expiryTime, history: history, expiryEnd: decides ? expiryEnd(of: partition) : Offset(.max), appliesPolicy: decides)
         if let start = attempt(try partition.storage.startAfterRetention(scope)) ?? nil {
             // Without room for it retention goes on: it makes some.
             try? checkpoints?.willDelete(partition.id, partition.topicID, below: start)
@@ -132,7 +134,7 @@ package final class MaintenanceRound: Work, @unchecked Sendable {
 
     /// Deletes local records that the bucket has, or that `RemoteRetention` has deleted.
     private func evict(from partition: Partition) {
-        guard let (end, wanted) = attempt(try partition.tier.evictionEnd(at: expiryTime, latestTime: now)), let start = partition.reader?.startOffset else { return }
+        guard let (end, wanted) = attempt(try partition.tier.evictionEnd(at: expiryTime, latestTime: now, history: history)), let start = partition.reader?.startOffset else { return }
         if wanted > end { awaitingUpload.append((partition, wanted)) }
         if end > start { try? checkpoints?.willDelete(partition.id, partition.topicID, below: end) }
         guard let deleted = attempt(try partition.tier.evict(before: end, now: now)), let new = partition.reader?.startOffset,
@@ -145,7 +147,7 @@ package final class MaintenanceRound: Work, @unchecked Sendable {
     private func expiryEnd(of partition: Partition) -> Offset {
         guard hasShareGroups else { return Offset(.max) }
         if let permitted = order.permits[partition.key] { return permitted }
-        let found = attempt(try partition.storage.expiry(at: expiryTime))
+        let found = attempt(try partition.storage.expiry(at: expiryTime, history: history))
         guard let expiry = found?.expiry, let start = found?.start else { return found?.start ?? 0 }
         expiries.append((partition, expiry))
         // A full disk may have no room for dead letters until retention has run.

@@ -44,7 +44,8 @@ final class PeriodicTasks: ControllerPart {
     private func removeExpiredZnodes() {
         guard nextZnodeSweep <= now else { return }
         nextZnodeSweep = now.adding(milliseconds: state.coordinationSettings.containerCheckMs)
-        let due = state.coordination.nodesDue(at: turn.now.deletionTime, limit: 1000)
+        let due = state.coordination.nodesDue(
+            at: turn.now.expiryTime, history: turn.clockHistory, limit: 1000)
         // More may be waiting.
         if due.count == 1000 { nextZnodeSweep = min(nextZnodeSweep, now.adding(milliseconds: 200)) }
         for path in due {
@@ -75,7 +76,7 @@ final class PeriodicTasks: ControllerPart {
         guard nextTokenSweep <= now, turn.now.expiryTime > 0 else { return }
         let intervalMs = state.metadata.configs[NodeProperties.delegationTokenExpiryCheckIntervalMs]
         nextTokenSweep = now.adding(milliseconds: Int64(min(intervalMs, Int(Int32.max))))
-        let records = state.metadata.removeExpiredTokens(at: turn.now.deletionTime)
+        let records = state.metadata.removeExpiredTokens(at: turn.now.expiryTime, history: turn.clockHistory)
         if records.isEmpty { return }
         if records.count == Controller.recordsPerBatchMax { nextTokenSweep = now }
         turn.log(.info, "Removing expired delegation tokens.", [("tokens", "\(records.count)")])

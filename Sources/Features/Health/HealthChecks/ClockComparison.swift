@@ -7,26 +7,29 @@ struct ClockComparison {
     /// The median of these outvotes one response that waited in a busy loop.
     private static let samplesMax: Int = 3
     private static let memoryMs: Int64 = 10_000
-    /// A running broker's stored time can be one interval old, so only a longer gap is an outage.
-    private static let outageMinMs: Int64 = 2 * LastRunTime.intervalMs
 
     private let toleranceMs: Int64
     private let holdMs: Int64
+    private let trustMs: Int64
     private var peers: [BrokerID: (offsets: [Int64], votes: Int, at: Instant)] = [:]
     /// The last offset that was accepted, and whether another node agreed with it.
     private var accepted: (offset: Int64, isAgreed: Bool)?
     private var jump: (to: Int64, at: Instant)?
     private var dispute: ClosedRange<Int64>?
-    /// Until the first estimate that no peer confirms.
-    private var lastRun: Int64?
-    private var outage: (offset: Int64, until: Instant)?
+    private var history: ClockHistory?
+    private var isStarting: Bool = true
+    private var unreportedJumpMs: Int64?
 
-    /// - Parameter lastRun: the time at which this node last ran alone, as if that were now.
-    init(toleranceMs: Int64, holdMs: Int64, lastRun: Int64? = nil) {
-        (self.toleranceMs, self.holdMs, self.lastRun) = (toleranceMs, holdMs, lastRun)
+    /// - Parameter history: as the node's last run has stored it.
+    init(toleranceMs: Int64, holdMs: Int64, trustMs: Int64, history: ClockHistory? = nil) {
+        self.toleranceMs = toleranceMs
+        self.holdMs = holdMs
+        self.trustMs = max(trustMs, toleranceMs)
+        self.history = history
     }
 
-    static func startHoldMs(of jumpHoldMs: Int64) -> Int64 { jumpHoldMs / 4 }
+    /// The size of the last jump that has entered the history since the last call.
+    mutating func takeJumpMs() -> Int64? { unreportedJumpMs.take() }
 
     /// A peer read `time` from its wall clock between `sentAt` and `now`.
     /// - Parameter isAgreed: other nodes agree with the peer, so it outvotes this one.
@@ -45,6 +48,26 @@ struct ClockComparison {
 
     /// - Parameter expectsPeers: there are other voters to compare with, although they may be silent now.
     mutating func estimate(local: Int64, expectsPeers: Bool, at now: Instant) -> ClusterClock.Estimate {
+        var estimate: ClusterClock.Estimate = compare(local: local, expectsPeers: expectsPeers, at: now)
+        if estimate.basis == .pending { return estimate }
+        estimate.history = history
+        if isStarting, dispute != nil { return estimate }
+        let isAlone: Bool = estimate.basis == .unconfirmed && dispute == nil
+        let offset: Int64 = isAlone ? local : estimate.plausible.upperBound
+        let time = Timestamp(milliseconds: offset + now.nanoseconds / 1_000_000)
+        // Peers confirm how long this node was down. They cannot confirm a later jump, because they then share it.
+        let forwardMs: Int64 = exchange(&isStarting, with: false) && !isAlone ? .max : trustMs
+        var followed: ClockHistory = history ?? ClockHistory(reading: time, at: now)
+        if let jumpMs = followed.follow(time, at: now, trusting: -trustMs...forwardMs) {
+            unreportedJumpMs = jumpMs
+        }
+        history = followed
+        estimate.history = followed
+        return estimate
+    }
+
+    private mutating func compare(local: Int64, expectsPeers: Bool, at now: Instant) -> ClusterClock.Estimate
+    {
         peers = peers.filter { now.milliseconds(since: $0.value.at) < Self.memoryMs }
         let clocks =
             [local]
@@ -53,7 +76,6 @@ struct ClockComparison {
             let agreed = agreement(among: clocks)
             if let agreed { accepted = (agreed, true) }
             (jump, dispute) = (nil, agreed == nil ? clocks.min()!...clocks.max()! : nil)
-            (lastRun, outage) = (nil, nil)
         } else if !expectsPeers {
             return estimateAlone(local: local, at: now)
         }
@@ -75,20 +97,9 @@ struct ClockComparison {
         return clocks.first { isNear($0, accepted.offset) }
     }
 
-    /// A start long after the last run is far more likely an outage than a wrong clock. So it holds back only deletions,
-    /// and only for as long as a time service may need after a boot.
-    private mutating func estimateAlone(local: Int64, at now: Instant) -> ClusterClock.Estimate {
-        if let before = lastRun.take(), local - before > Self.outageMinMs {
-            outage = (before, now.adding(milliseconds: Self.startHoldMs(of: holdMs)))
-        }
-        var estimate: ClusterClock.Estimate = followJumps(local: local, at: now)
-        if let outage, now < outage.until { estimate.withoutOutage = outage.offset }
-        return estimate
-    }
-
     /// A jump may be an error or its correction. Both times stay plausible for as long as the jump is large, up to
     /// `clock.jump.hold.ms`.
-    private mutating func followJumps(local: Int64, at now: Instant) -> ClusterClock.Estimate {
+    private mutating func estimateAlone(local: Int64, at now: Instant) -> ClusterClock.Estimate {
         if let before = accepted?.offset, !isNear(local, before) {
             let since = jump.flatMap { isNear($0.to, local) ? $0.at : nil } ?? now
             jump = (local, since)

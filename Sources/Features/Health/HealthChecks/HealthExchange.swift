@@ -26,7 +26,6 @@ package final class HealthExchange: QuorumMonitor {
     private let selfCheck: SelfCheck
     private var clocks: ClockComparison
     private var isClockAgreed: Bool = false
-    private var hasReportedOutage: Bool = false
     private var reports: [BrokerID: (report: HealthReport, key: ReplicaKey, at: Instant)] = [:]
     private var controller: HealthController?
     private var wasEnabled: Bool = false
@@ -52,10 +51,10 @@ package final class HealthExchange: QuorumMonitor {
         self.membership = membership
         turn = replica.turn
         selfCheck = SelfCheck(broker, turn: turn)
-        let startedAt: Instant = turn.now.instant
         clocks = ClockComparison(
             toleranceMs: broker.config.quorum.clockSkewMaxMs, holdMs: broker.config.quorum.clockJumpHoldMs,
-            lastRun: LastRunTime.read(of: broker).map { ClusterClock.offset(of: $0, at: startedAt) })
+            trustMs: broker.config.quorum.clockJumpTrustMs,
+            history: LastRunTime.read(of: broker, at: turn.now.instant))
         (nextWake, nextReport) = (turn.now.instant, turn.now.instant)
         observersDueAt = turn.now.instant.adding(milliseconds: broker.config.quorum.clockJumpHoldMs)
         clockWarningAt = turn.now.instant.adding(milliseconds: Self.clockWarningMs)
@@ -143,16 +142,11 @@ package final class HealthExchange: QuorumMonitor {
                 "Expiry and scheduled delivery are paused until another node confirms this node's clock.",
                 [("clock.jump.hold.ms", "\(broker.config.quorum.clockJumpHoldMs)")])
         }
-        if let offset = estimate.withoutOutage, !exchange(&hasReportedOutage, with: true) {
-            let outageMs: Int64 = local - offset
+        if let jumpMs = clocks.takeJumpMs() {
             turn.log(
                 .warning,
-                "The broker was down for long, or its clock is wrong. Deletion by age and compaction wait until the "
-                    + "hold ends. If the clock is wrong, correct it before then.",
-                [
-                    ("outage.ms", "\(outageMs)"),
-                    ("hold.ms", "\(ClockComparison.startHoldMs(of: broker.config.quorum.clockJumpHoldMs))"),
-                ])
+                "The clock has jumped, or the broker was down for long. Data from before ages by running time.",
+                [("jump.ms", "\(jumpMs)"), ("setting", "clock.jump.trust.ms")])
         }
         turn.begin(at: Moment(instant: now, timestamp: turn.systemTime))
         return estimate

@@ -278,13 +278,16 @@ package struct ManifestBuilder {
     }
 
     /// Adds the manifest's own object.
-    package mutating func finish(isBackup: Bool, producerExpirationMs: Int64, expiryTime: Timestamp? = nil)
+    package mutating func finish(
+        isBackup: Bool, producerExpirationMs: Int64, expiryTime: Timestamp? = nil,
+        history: ClockHistory = .steady
+    )
         -> RemoteLogState
     {
         endSegment()
         guard end > start else { return RemoteLogState(start: start) }
         manifest.epochs.removeFirst(manifest.epochs.lastIndex { $0.start <= start } ?? 0)
-        producers.expire(afterMs: producerExpirationMs, now: expiryTime ?? now)
+        producers.expire(afterMs: producerExpirationMs, now: expiryTime ?? now, history: history)
         var pointer = RemoteLogState.Manifest(name: nextName(), isBackup: isBackup)
         let (encoded, total) = (manifest.encode(), Extent(name, summing: manifest.pages + manifest.segments))
         var states = FieldWriter()

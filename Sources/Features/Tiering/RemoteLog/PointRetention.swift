@@ -91,14 +91,20 @@ package struct PointRetention {
 
     /// - Parameter points: oldest first. The last stays, and so does the one with `completeID`.
     package init(
-        _ points: [Summary], completeID: Int64, retentionMs: Int64, limit: Limit? = nil, now: Timestamp
+        _ points: [Summary], completeID: Int64, retentionMs: Int64, limit: Limit? = nil, now: Timestamp,
+        history: ClockHistory = .steady
     ) {
-        let cutoff = now.milliseconds - retentionMs
+        func time(for point: Summary) -> Timestamp {
+            history.deletionTime(for: point.time.milliseconds, at: now)
+        }
         var spared: [Int] = []
         for (point, next) in zip(points, points.dropFirst()) {
             // A point is the state until the next one.
-            let isRetained = retentionMs > 0 && next.time.milliseconds > cutoff
-            if point.id == completeID || isRetained && !Self.isThinned(point, before: next, now: now) {
+            let isRetained =
+                retentionMs > 0 && next.time.milliseconds > time(for: next).milliseconds - retentionMs
+            if point.id == completeID
+                || isRetained && !Self.isThinned(point, before: next, now: time(for: point))
+            {
                 kept.append(point)
             } else if isRetained, point.hasRecords(after: kept.last, before: next) {
                 spared.append(kept.count)
@@ -109,7 +115,8 @@ package struct PointRetention {
         kept += points.suffix(1)
         if let limit { dropOldest(beyond: limit, completeID: completeID) }
         if kept.count > 1, kept[0].id != completeID {
-            nextExpiry = Timestamp(milliseconds: kept[1].time.milliseconds + retentionMs)
+            let lagMs: Int64 = now.milliseconds - time(for: kept[1]).milliseconds
+            nextExpiry = Timestamp(milliseconds: kept[1].time.milliseconds + retentionMs + lagMs)
         }
     }
 

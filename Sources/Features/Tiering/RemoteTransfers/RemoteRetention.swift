@@ -28,7 +28,9 @@ package final class RemoteRetention {
         guard config.cleanupDelete, partition.tier.isTiered, let epoch = partition.epochLed,
             loop.image.remote.schedule.restoring == nil
         else { return }
-        let (manifest, now) = (partition.tier.log?.manifest, loop.turn.now.deletionTime)
+        let manifest = partition.tier.log?.manifest
+        // By the clock of the oldest segment. The next check finds those of a later period.
+        let now: Timestamp = loop.turn.deletionTime(for: manifest?.firstTime ?? .max)
         let cutoff = config.retentionMs < 0 ? .min : now.milliseconds - config.retentionMs
         let excess =
             config.retentionBytes < 0
@@ -77,9 +79,10 @@ package final class RemoteRetention {
         _ partition: Partition, _ epoch: LeaderEpoch, _ config: LogConfig,
         after manifest: RemoteLogState.Manifest?, cutoff: Int64
     ) {
-        let now = loop.turn.now.deletionTime
+        let (now, history) = (loop.turn.now.expiryTime, loop.turn.clockHistory)
         // The maintenance rounds report a failing disk.
-        loop.remote.run({ _ in try? partition.tier.localExpiry(at: now) }) { [unowned self] result in
+        loop.remote.run({ _ in try? partition.tier.localExpiry(at: now, history: history) }) {
+            [unowned self] result in
             guard case .success(let (expiry, bySize)?) = result, partition.tier.log?.manifest == manifest
             else { return }
             // After a reset of the bucket, another replica may have earlier records that have not expired.
@@ -90,7 +93,8 @@ package final class RemoteRetention {
             let byTime = newest < cutoff ? expiry : nil
             apply(
                 to: partition, epoch, config, bySize: bySize ?? 0, byTime: byTime?.end ?? 0,
-                forced: newest < now.milliseconds - config.shareRetentionMs ? byTime?.forcedEnd ?? 0 : 0)
+                forced: newest < history.deletionTime(for: newest, at: now).milliseconds
+                    - config.shareRetentionMs ? byTime?.forcedEnd ?? 0 : 0)
         }
     }
 

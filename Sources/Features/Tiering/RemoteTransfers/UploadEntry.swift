@@ -81,6 +81,7 @@ final class UploadEntry {
                 history: history.id, metadataOffset: loop.image.lastOffset.value, leaderEpoch: epoch,
                 nonce: lastManifest.flatMap { $0 == previous.manifest?.name ? $0.nonce : nil }
                     ?? random.next()),
-            sizes: sizes, producerExpirationMs: config.producerIDExpirationMs, now: loop.turn.now)
+            sizes: sizes, producerExpirationMs: config.producerIDExpirationMs, now: loop.turn.now,
+            clockHistory: loop.turn.clockHistory)
     }
 }

@@ -24,6 +24,7 @@ final class UploadSource: ObjectSource {
         let sizes: RemoteSizes
         let producerExpirationMs: Int64
         let now: Moment
+        var clockHistory: ClockHistory = .steady
         /// Nothing but a merge is due.
         var isMerge: Bool = false
 
@@ -83,7 +84,7 @@ final class UploadSource: ObjectSource {
         guard isComplete(at: builder!.end) else { return builder!.takeObjects() }
         result = builder!.finish(
             isBackup: order.isBackup, producerExpirationMs: order.producerExpirationMs,
-            expiryTime: order.now.deletionTime)
+            expiryTime: order.now.expiryTime, history: order.clockHistory)
         // An open transaction must not take back what replicas may have evicted.
         if let rebuildCause, result?.evictableEnd ?? 0 < order.previous.evictableEnd {
             result = nil

@@ -131,7 +131,7 @@ package final class TransactionCoordinator: CoordinatorDelegate {
     package func makeMachine() -> TransactionShard {
         TransactionShard(
             settings, producerIDs, feature.memory, image: loop.topology.image,
-            now: loop.turn.now)
+            now: loop.turn.now, clockHistory: { [turn = loop.turn] in turn.clockHistory })
     }
 
     package func configure(_ machines: [TransactionShard]) {

@@ -34,6 +34,7 @@ package final class TransactionShard: CoordinatorMachine {
     var settings: TransactionSettings
     let producerIDs: ProducerIDs
     var now: Moment
+    private let clockHistory: () -> ClockHistory
     var deadlines = Deadlines<Timer>()
     /// When ids are forgotten that nobody uses.
     private var expiries = Deadlines<ExactText>()
@@ -53,7 +54,8 @@ package final class TransactionShard: CoordinatorMachine {
     /// A producer whose coordinator was away had no chance to end its transaction in time.
     private static let graceMs: Int64 = 10_000
 
-    package init(_ settings: TransactionSettings, _ producerIDs: ProducerIDs, _ memory: MemoryAccount, image: ClusterImage, now: Moment) {
+    package init(_ settings: TransactionSettings, _ producerIDs: ProducerIDs, _ memory: MemoryAccount, image: ClusterImage, now: Moment, clockHistory: @escaping () -> ClockHistory = { .steady }) {
+        self.clockHistory = clockHistory
         self.memory = MemoryShare(of: memory)
         self.settings = settings
         self.producerIDs = producerIDs
@@ -120,7 +122,7 @@ package final class TransactionShard: CoordinatorMachine {
 
     package func wake() {
         deleteSupersededSpellings()
-        if now.deletionTime < now.timestamp { correctExpiries() }
+        if now.expiryTime < now.timestamp { correctExpiries() }
         for (key, transaction) in transactions.sorted(by: { $0.key < $1.key }) {
             let id = key.text
             switch transaction.state {
@@ -217,12 +219,15 @@ package final class TransactionShard: CoordinatorMachine {
     }
 
     private func setExpiry(of id: String, _ transaction: Transaction) {
-        let leftMs = transaction.changedAt.milliseconds + settings.expirationMs - now.deletionTime.milliseconds
+        let changedAt: Int64 = transaction.changedAt.milliseconds
+        // A change of this turn has no age, which spares the request path a look at the history.
+        let time: Timestamp = changedAt == now.timestamp.milliseconds ? now.expiryTime : clockHistory().deletionTime(for: changedAt, at: now.expiryTime)
+        let leftMs = changedAt + settings.expirationMs - time.milliseconds
         expiries.set(id.exact, at: now.instant.adding(milliseconds: min(max(0, leftMs), settings.expirationMs)))
     }
 
     private func correctExpiries() {
-        if now.deletionTime < now.timestamp { return deadlines.set(.clock, at: now.instant.adding(milliseconds: Self.graceMs)) }
+        if now.expiryTime < now.timestamp { return deadlines.set(.clock, at: now.instant.adding(milliseconds: Self.graceMs)) }
         for (id, transaction) in transactions.sorted(by: { $0.key < $1.key }) where expiries.isSet(id) { setExpiry(of: id.text, transaction) }
     }
 

@@ -16,7 +16,10 @@ private final class NodeClock {
 
     init(lastRun: Int64? = nil) {
         comparison = ClockComparison(
-            toleranceMs: 2000, holdMs: 60_000, lastRun: lastRun.map { trueOffset + $0 })
+            toleranceMs: 2000, holdMs: 60_000, trustMs: 600_000,
+            history: lastRun.map {
+                ClockHistory(reading: Timestamp(milliseconds: trueOffset + $0), at: .ms(0))
+            })
     }
 
     func run(
@@ -38,6 +41,13 @@ private final class NodeClock {
     /// The errors of `expiryTime` and of `timestamp`.
     func read(own: Int64) -> [Int64] {
         [\.expiryTime, \.timestamp].map { error(of: $0, own: own) }
+    }
+
+    /// The error of the time that ages data with that timestamp, which counts from the true time of the start.
+    func deletionError(for stamp: Int64, own: Int64) -> Int64? {
+        let expiry = Timestamp(milliseconds: trueOffset + now + error(of: \.expiryTime, own: own))
+        let time: Timestamp? = clock.history(at: .ms(now))?.deletionTime(for: trueOffset + stamp, at: expiry)
+        return time.map { $0.milliseconds - trueOffset - now }
     }
 
     func error(of time: KeyPath<Moment, Timestamp>, own: Int64) -> Int64 {
@@ -102,20 +112,35 @@ struct ClockTests {
         #expect(node.read(own: error) == [error, error])
     }
 
-    @Test func `a sole broker that starts long after its last run holds back deletions, and nothing else`() {
+    @Test func `a start long after the last run makes no data older, and delays nothing else`() {
         let node = NodeClock(lastRun: 0)
-        node.run(seconds: 14, own: 30 * day, peers: [], expectsPeers: false)
-        #expect(node.error(of: \.deletionTime, own: 30 * day) == 0)
+        node.run(seconds: 120, own: 30 * day, peers: [], expectsPeers: false)
+        #expect(node.deletionError(for: -1000, own: 30 * day) == 0)
+        #expect(node.deletionError(for: 30 * day, own: 30 * day) == 30 * day)
         #expect(node.read(own: 30 * day) == [30 * day, 30 * day])
-        node.run(own: 30 * day, peers: [], expectsPeers: false)
-        #expect(node.error(of: \.deletionTime, own: 30 * day) == 30 * day)
     }
 
-    @Test func `a short outage, or one that peers confirm, holds back nothing`() {
+    @Test(arguments: [0, 2])
+    func `a jump of a sole broker, or of all nodes together, makes no data older`(peerCount: Int) {
+        for (seconds, error) in [(2, 0), (120, 30 * day)] as [(Int64, Int64)] {
+            let peers: [Int64] = Array(repeating: error, count: peerCount)
+            node.run(seconds: seconds, own: error, peers: peers, expectsPeers: peerCount > 0)
+        }
+        #expect(node.read(own: 30 * day) == [30 * day, 30 * day])
+        #expect(node.deletionError(for: 1000, own: 30 * day) == 0)
+    }
+
+    @Test func `a short outage, or one that peers confirm, counts towards the age of data`() {
         let (restarted, joined) = (NodeClock(lastRun: -400_000), NodeClock(lastRun: -day))
         restarted.run(own: 0, peers: [], expectsPeers: false)
         joined.run(own: 0, peers: [0, 0])
-        #expect([restarted, joined].map { $0.error(of: \.deletionTime, own: 0) } == [0, 0])
+        #expect([restarted, joined].map { $0.deletionError(for: -2 * day, own: 0) } == [0, 0])
+    }
+
+    @Test func `a wrong clock that peers outvote delays no deletion`() {
+        let node = NodeClock(lastRun: 0)
+        for peers in [[], [0], [0, 0]] as [[Int64]] { node.run(own: -30 * day, peers: peers) }
+        #expect(node.deletionError(for: -day, own: -30 * day) == 0)
     }
 
     @Test func `a sole broker whose fast clock was corrected while it was down uses the new time`() {

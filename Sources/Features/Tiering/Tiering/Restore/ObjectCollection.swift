@@ -105,10 +105,11 @@ final class ObjectCollection {
         steps.list(BucketLayout(source.history).points, at: source.url) { [self] points in
             guard points.count > 1, let newest = points.last else { return next() }
             steps.onDataLoss { _ in next() }.point(newest, at: source.url) { [self] point, _ in
-                let expiry = Timestamp(milliseconds: point.time.milliseconds + retentionMs)
-                if expiry > loop.turn.now.deletionTime, let index = owned.firstIndex(of: source) {
+                let stamp: Int64 = point.time.milliseconds
+                let leftMs: Int64 = stamp + retentionMs - loop.turn.deletionTime(for: stamp).milliseconds
+                if leftMs > 0, let index = owned.firstIndex(of: source) {
                     owned.removeSubrange(1...index)
-                    sourceExpiry = expiry
+                    sourceExpiry = Timestamp(milliseconds: loop.turn.now.expiryTime.milliseconds + leftMs)
                 }
                 next()
             }

@@ -86,7 +86,7 @@ final class PointExpiry {
                     let retention = PointRetention(
                         points, completeID: schedule.completeID, retentionMs: retentionMs,
                         limit: loop.remoteSettings.limitsPoints ? .standard : nil,
-                        now: loop.turn.now.deletionTime)
+                        now: loop.turn.now.expiryTime, history: loop.turn.clockHistory)
                     if let time = retention.limitedAt { noteLimit(at: time) }
                     let kept = Set(retention.kept.map(\.name))
                     let expired = older.filter { !kept.contains($0) }
