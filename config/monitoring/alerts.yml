@@ -173,6 +173,7 @@ groups:
         annotations:
           summary: "A transaction blocks read_committed consumers on {{ $labels.instance }}."
           description: "Find and abort it with 'needletail transaction'."
+      # A group that has not used a topic for a week has no series for it.
       - alert: NeedletailConsumerLag
         expr: max by (cluster, group) (group_lag_seconds) > 300
         for: 10m
@@ -281,6 +282,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses clients at its limit for {{ $labels.purpose }}."
           description: "Run 'needletail cluster status' for the remedy."
+      - alert: NeedletailOffsetsEvicted
+        expr: increase(broker_group_offsets_evicted_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} removed the offsets of abandoned groups to free memory."
+          description: "Its log names them. Delete unused groups, or raise offsets.memory.max.bytes."
       - alert: NeedletailUpgradeNotFinalized
         expr: min by (cluster) (broker_metadata_version_max) > max by (cluster) (cluster_metadata_version > 0)
         for: 7d

@@ -409,6 +409,33 @@ tests:
             exp_annotations:
               summary: "Group slow is more than 5 minutes behind."
               description: "Run 'needletail group lag --partitions'."
+  - name: NeedletailConsumerLag ends when the group counts as abandoned
+    interval: 1m
+    input_series:
+      - {series: 'group_lag_seconds{job="needletail", cluster="a", instance="a1", group="old", topic="t", partition="0"}', values: 604000x15 stale}
+    alert_rule_test:
+      - alertname: NeedletailConsumerLag
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, group: old}
+            exp_annotations:
+              summary: "Group old is more than 5 minutes behind."
+              description: "Run 'needletail group lag --partitions'."
+      - {alertname: NeedletailConsumerLag, eval_time: 17m, exp_alerts: []}
+  - name: NeedletailOffsetsEvicted fires for an hour
+    interval: 1m
+    input_series:
+      - {series: 'broker_group_offsets_evicted_total{job="needletail", cluster="a", instance="a1"}', values: 0x5 50x70}
+    alert_rule_test:
+      - {alertname: NeedletailOffsetsEvicted, eval_time: 5m, exp_alerts: []}
+      - alertname: NeedletailOffsetsEvicted
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: needletail, cluster: a, instance: a1}
+            exp_annotations:
+              summary: "a1 removed the offsets of abandoned groups to free memory."
+              description: "Its log names them. Delete unused groups, or raise offsets.memory.max.bytes."
+      - {alertname: NeedletailOffsetsEvicted, eval_time: 70m, exp_alerts: []}
   - name: NeedletailQueueBacklog fires only for an old task
     interval: 1m
     input_series:

@@ -22,6 +22,8 @@ final class AgingJobs {
 
     private(set) var producers: [Producer] = []
     private(set) var groups: [String: Int64] = [:]
+    /// What each group has committed in the first topic.
+    private(set) var positions: [String: Int64] = [:]
     private(set) var transactionalIDs: [String: Int64] = [:]
     private unowned let cluster: Cluster
 
@@ -78,9 +80,11 @@ final class AgingJobs {
     func runGroups(day: Int) {
         for (kind, visit) in [("classic", Self.visitClassic), ("consumer", Self.visitConsumer)] {
             let id: String = "\(kind)-\(day)"
+            let position: Int64 = producers.last?.offsets["events"] ?? 0
+            positions[id] = position
             CommandSession.require("a group commits", in: cluster) {
                 let topic = OffsetCommitRequest.OffsetCommitRequestTopic(
-                    name: "events", partitions: [.init()])
+                    name: "events", partitions: [.init(committedOffset: position)])
                 try Self.call(
                     OffsetCommitRequest(groupId: id, topics: [topic]), to: .group(id.exact), version: 8, $0)
             }

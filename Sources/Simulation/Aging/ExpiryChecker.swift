@@ -38,7 +38,14 @@ struct ExpiryChecker {
         }
         guard let (groups, transactions) = listed else { return }
         let week: ClosedRange<Int64> = 7 * Self.day...7 * Self.day
-        check("groups", in: "the cluster", Set(groups), of: jobs.groups, lifeMs: week)
+        // A position lasts as long as its record, and `checkRecords` limits that.
+        check("groups", in: "the cluster", Set(groups), of: jobs.groups, lifeMs: 7 * Self.day...14 * Self.day)
+        if let start = logStart(of: "events"),
+            let lost = jobs.positions.filter({ $0.value >= start && !groups.contains($0.key) }).keys.min()
+        {
+            cluster.world.fail(
+                "a position lasts as long as its records", "\(lost); the log starts at \(start)")
+        }
         check(
             "transactional ids", in: "the cluster", Set(transactions), of: jobs.transactionalIDs, lifeMs: week
         )
@@ -47,9 +54,7 @@ struct ExpiryChecker {
     /// A record stays until the last one of its segment expires, and a segment takes records for a week.
     func checkRecords() {
         for topic in ["events", "tiered"] {
-            let place = TopicPartition(topic: topic, partition: 0)
-            let leader = cluster.leader(of: place)?.node.topology?.topic(named: topic)?.partition(0)
-            guard let start = try? leader?.bounds(currentEpoch: .unknown).startOffset.value else { continue }
+            guard let start = logStart(of: topic) else { continue }
             let stamped = Dictionary(
                 jobs.producers.map { ($0.offsets[topic] ?? 0, $0.endedMs - AgingJobs.recordAgeMs) }
             ) { $1 }
@@ -57,6 +62,12 @@ struct ExpiryChecker {
                 "records", in: topic, Set(stamped.keys.filter { $0 >= start }), of: stamped,
                 lifeMs: 7 * Self.day...14 * Self.day)
         }
+    }
+
+    private func logStart(of topic: String) -> Int64? {
+        let place = TopicPartition(topic: topic, partition: 0)
+        let leader = cluster.leader(of: place)?.node.topology?.topic(named: topic)?.partition(0)
+        return try? leader?.bounds(currentEpoch: .unknown).startOffset.value
     }
 
     private func check<Key: Hashable & Comparable>(

@@ -28,6 +28,7 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
     private let loop: LoopEnvironment
     private let writer: PartitionWriter
     private let lags: GroupLagMonitor
+    private let retention: OffsetRetention
     private let feature: GroupsFeature
     /// By caller id.
     private var rebalanceWaits: [UInt64: (wait: RebalanceWait, shard: Int32, group: String)] = [:]
@@ -48,6 +49,7 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
         self.loop = loop
         self.writer = writer
         lags = GroupLagMonitor(loop: loop, peers: peers, published: feature.lags)
+        retention = OffsetRetention(loop: loop, peers: peers, feature: feature)
     }
 
     // MARK: - For the handlers
@@ -97,7 +99,7 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
         GroupShard(
             settings, feature.offsetMemory, members: feature.memberMemory, image: loop.topology.image,
             now: loop.turn.now,
-            seed: loop.random.next())
+            seed: loop.random.next(), clockHistory: { [turn = loop.turn] in turn.clockHistory })
     }
 
     package func configure(_ machines: [GroupShard]) {
@@ -107,6 +109,10 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
 
     private var settings: GroupSettings {
         var settings = GroupSettings(loop.configs)
+        if loop.broker.config.properties[GroupProperties.offsetsRetentionMinutes.name] != nil {
+            settings.offsetsRetentionMs =
+                Int64(loop.configs[GroupProperties.offsetsRetentionMinutes]) * 60_000
+        }
         settings.consumer.authorizesPatterns = loop.hasAuthorizer
         if let topic = loop.topology.topic(named: TopicName.consumerOffsets) {
             settings.recordBytesMax = topic.config.log.maxMessageBytes
@@ -170,6 +176,7 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
         let count = machines.reduce(0) { $0 + $1.count }
         feature.groupCounts.publish(count, of: loop.id)
         lags.measure(machines)
+        retention.runRound(in: runtime)
     }
 
     private func runPatternLookUp() {

@@ -66,6 +66,18 @@ struct GroupLossLog {
         }
     }
 
+    static func reportEvicted(_ positions: [GroupPosition], _ loop: LoopEnvironment) {
+        let runs: [[GroupPosition]] = byGroupAndTopic(positions)
+        for run in runs.prefix(linesMax) {
+            loop.turn.log(
+                .warning,
+                "Memory for committed offsets is low; removed those of an abandoned group. It will restart at auto.offset.reset.",
+                fields(run) + [("setting", "offsets.memory.max.bytes")])
+        }
+        guard case let count = runs.dropFirst(linesMax).joined().count, count > 0 else { return }
+        loop.turn.log(.warning, "More offsets were removed than can be logged.", [("offsets", "\(count)")])
+    }
+
     /// Groups beyond the limit of lines are logged in later rounds.
     mutating func reportDeletedRecords(
         _ positions: [GroupPosition], bounds: [TopicPartition: LagReader.Bounds], _ loop: LoopEnvironment

@@ -37,6 +37,8 @@ package struct GroupsFeature: Feature {
     let memberMemory: MemoryAccount
     let groupCounts: PerLoop<Int> = PerLoop()
     let lags: PerLoop<[GroupLag]> = PerLoop()
+    let evictable: PerLoop<[AbandonedOffsets]> = PerLoop()
+    let evictedOffsets: SharedCounter = SharedCounter()
 
     package init(broker: Broker) {
         offsetMemory = MemoryAccount(limit: broker.config[GroupProperties.offsetsMemoryMaxBytes])
@@ -68,6 +70,9 @@ package struct GroupsFeature: Feature {
         page.gauge(
             "broker_group_offsets_bytes",
             "Memory held by committed offsets; limited by offsets.memory.max.bytes.", offsetMemory.bytes)
+        page.counter(
+            "broker_group_offsets_evicted_total",
+            "Offsets of abandoned groups that were removed because memory was low.", evictedOffsets.value)
         let all = lags.all.flatMap { $0 }
         let shown = (all.filter { $0.committed != nil } + all.filter { $0.committed == nil }).prefix(
             MetricsPage.seriesMax)

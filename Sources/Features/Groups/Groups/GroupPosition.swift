@@ -49,10 +49,13 @@ extension GroupShard {
     }
 
     /// Without offsets of deleted topics, and without negative ones, which clients take for no offset.
+    /// Nobody waits for an abandoned position, so its lag is no reason for an alert.
     private func validOffsets(of group: ExactText) -> [ExactText: [Int32: Offset]] {
         var valid: [ExactText: [Int32: Offset]] = [:]
         for (topic, partitions) in offsets[group.text] {
-            guard let id = image.topic(named: topic.text)?.id else { continue }
+            guard let id = image.topic(named: topic.text)?.id,
+                abandonmentTime(of: group.text, in: topic.text) == nil
+            else { continue }
             let current = partitions.compactMapValues {
                 $0.offset >= 0 && ($0.topicID == .zero || $0.topicID == id) ? Offset($0.offset) : nil
             }

@@ -45,7 +45,10 @@ package enum GroupProperties {
         "Highest streams.num.standby.replicas that a group may set.")
     package static let offsetsRetentionMinutes: Setting<Int> = .init(
         "offsets.retention.minutes", 10_080, in: .atLeast(1),
-        "How long the committed offsets of a group without members are kept.")
+        """
+        How long the committed offsets of a group without members are kept. Unless you set it, they then \
+        stay for as long as the log has their position and memory allows.
+        """)
     package static let offsetsRetentionCheckIntervalMs: Setting<Int64> = .init(
         "offsets.retention.check.interval.ms", 600_000, in: .atLeast(1),
         "Interval between checks for expired offsets.")
@@ -54,9 +57,9 @@ package enum GroupProperties {
     package static let offsetsMemoryMaxBytes: Setting<Int> = .init(
         "offsets.memory.max.bytes", 512 << 20, in: .atLeast(1 << 20), as: .long, memory: .offsets,
         """
-        Memory for committed offsets on this broker, about 200 bytes each. New groups get \
-        COORDINATOR_NOT_AVAILABLE from 75%, and new offsets from 100%. Existing offsets can still be \
-        updated. Needletail only.
+        Memory for committed offsets on this broker, about 200 bytes each. From 50%, the oldest \
+        offsets that have been unused for a week are removed. New groups get COORDINATOR_NOT_AVAILABLE \
+        from 75%, and new offsets from 100%. Existing offsets can still be updated. Needletail only.
         """)
     package static let consumerSessionTimeoutMs: Setting<Int32> = .init(
         "consumer.session.timeout.ms", 45_000, in: .atLeast(1), of: .group,

@@ -12,7 +12,8 @@ package struct GroupSettings: Sendable, Equatable {
     package var offsetMetadataBytesMax: Int
     /// What all offsets of a broker's groups may take in memory.
     package var offsetsBytesMax: Int
-    package var offsetsRetentionMs: Int64
+    /// Nil unless the operator has set `offsets.retention.minutes`, which a `SettingSource` does not tell.
+    package var offsetsRetentionMs: Int64?
     package var retentionCheckMs: Int64
 
     package var consumer: ConsumerGroupSettings
@@ -27,7 +28,6 @@ package struct GroupSettings: Sendable, Equatable {
         offsetMetadataBytesMax = values[GroupProperties.offsetMetadataMaxBytes]
         offsetsBytesMax = values[GroupProperties.offsetsMemoryMaxBytes]
         retentionCheckMs = values[GroupProperties.offsetsRetentionCheckIntervalMs]
-        offsetsRetentionMs = Int64(values[GroupProperties.offsetsRetentionMinutes]) * 60_000
         consumer = ConsumerGroupSettings(values)
         share = ShareGroupSettings(values)
         streams = StreamsSettings(values)

@@ -139,7 +139,7 @@ extension GroupShard {
         return isCurrent(found, topic) ? found : nil
     }
 
-    private func isCurrent(_ offset: CommittedOffset, _ topic: String) -> Bool {
+    func isCurrent(_ offset: CommittedOffset, _ topic: String) -> Bool {
         guard let id = image.topic(named: topic)?.id else { return false }
         return offset.topicID == .zero || offset.topicID == id
     }
@@ -242,7 +242,7 @@ extension GroupShard {
         return answer
     }
 
-    private func remove(_ group: String, _ topic: String, _ partition: Int32) {
+    func remove(_ group: String, _ topic: String, _ partition: Int32) {
         let place = OffsetPlace(group: group, topic: topic, partition: partition)
         guard offsets[place] != nil || offsets.pending.contains(place) else { return }
         offsets.forget(place)
@@ -261,54 +261,8 @@ extension GroupShard {
         return .none
     }
 
-    private func end(_ id: String) {
+    func end(_ id: String) {
         table.remove(id)
         desk.forgetHistory(of: id)
-    }
-
-    // MARK: - What is old
-
-    /// Offsets that nobody has use for, and groups that have none left.
-    /// - Returns: whether there are more groups to be looked at.
-    func expire() -> Bool {
-        if expiring.isEmpty { expiring = expirableGroups() }
-        for _ in 0..<min(100, expiring.count) {
-            let id = expiring.removeLast().text
-            guard let group = table[id] else { continue }
-            for (key, partitions) in offsets[id].sorted(by: { $0.key < $1.key }) {
-                let topic = key.text
-                let isRead = group.reads(topic)
-                for (partition, offset) in partitions.sorted(by: { $0.key < $1.key })
-                where !isCurrent(offset, topic) || !isRead && isExpired(offset, in: group) {
-                    if offsets.pending.contains(.init(group: id, topic: topic, partition: partition)) { continue }
-                    if isCurrent(offset, topic), offset.offset >= 0 {
-                        let place = TopicPartition(topic: topic, partition: partition)
-                        expiredOffsets.append(GroupPosition(group: id, partition: place, committed: Offset(offset.offset)))
-                    }
-                    remove(id, topic, partition)
-                }
-            }
-            if group.isIdle, !offsets.hasAny(of: id) { end(id) }
-        }
-        return !expiring.isEmpty
-    }
-
-    private func expirableGroups() -> [ExactText] {
-        let ids = table.sorted.map { $0.id.exact }
-        guard image.mayMergeEquivalentNames else { return ids }
-        // An earlier release would apply the tombstones of an idle group to an active one with an equivalent id.
-        let counts = ids.reduce(into: [EquivalentName: Int]()) { counts, id in
-            if let name = EquivalentName(id.text) { counts[name, default: 0] += 1 }
-        }
-        return ids.filter { id in EquivalentName(id.text).map { counts[$0] == 1 } ?? true }
-    }
-
-    /// A group's offsets are kept while it has members, and for a time after that.
-    private func isExpired(_ offset: CommittedOffset, in group: any Group) -> Bool {
-        let now = desk.now.deletionTime.milliseconds
-        if let at = offset.expiresAt { return at.milliseconds <= now }
-        guard let start = group.retentionStart else { return false }
-        let since = max(start, offset.committedAt)
-        return now - since.milliseconds >= desk.settings.offsetsRetentionMs
     }
 }

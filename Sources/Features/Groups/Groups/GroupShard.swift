@@ -17,13 +17,18 @@ package final class GroupShard: CoordinatorMachine {
     private var preparing: [PatternLookUp]?
     /// They are still to be looked at for old offsets.
     var expiring: [ExactText] = []
+    /// For the present pass over `expiring`.
+    var logStarts: [TopicIDPartition: Offset] = [:]
+    var retainedOffsets: [TopicPartition: Offset] = [:]
+    let clockHistory: () -> ClockHistory
     var offsets: OffsetStore
     var hasRefusedOffsets = false
     var expiredOffsets: [GroupPosition] = []
     /// What the topics are called, and which there are.
     package var image: ClusterImage { didSet { desk.image = image } }
 
-    package init(_ settings: GroupSettings, _ memory: MemoryAccount, members: MemoryAccount = MemoryAccount(), image: ClusterImage, now: Moment, seed: UInt64) {
+    package init(_ settings: GroupSettings, _ memory: MemoryAccount, members: MemoryAccount = MemoryAccount(), image: ClusterImage, now: Moment, seed: UInt64, clockHistory: @escaping () -> ClockHistory = { .steady }) {
+        self.clockHistory = clockHistory
         offsets = OffsetStore(memory)
         desk = GroupDesk(settings, memory: members, now: now, seed: seed)
         table = GroupTable(desk)

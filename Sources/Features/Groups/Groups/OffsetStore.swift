@@ -22,6 +22,12 @@ struct OffsetStore {
 
     func hasAny(of group: String) -> Bool { committed[group] != nil || !pending.places(of: group).isEmpty }
 
+    /// With their part of the group's own bytes.
+    func byteCount(of group: String, in topic: String) -> Int {
+        guard let topics = committed[group], let partitions = topics[topic] else { return 0 }
+        return partitions.values.reduce((Self.groupBytes + group.utf8.count) / topics.count) { $0 + Self.size($1) }
+    }
+
     /// Whether one with so much metadata may be stored there.
     func hasRoom(for metadataBytes: Int, at place: OffsetPlace, by producer: CoordinatorRecord.Producer?, in bytesMax: Int) -> Bool {
         let last = if let producer { pending.offset(at: place, by: producer.id) } else { self[place] }
