@@ -2,10 +2,11 @@ import JSONValues
 import SchemaModel
 import Vocabulary
 
-/// Converts a binary payload to Avro's JSON encoding. Logical types appear as their underlying types.
+/// Converts a binary payload to Avro's JSON encoding. Logical types appear in the forms of `LogicalType`.
 struct PayloadDecoder {
     private let graph: TypeGraph
     private var reader: BinaryReader
+    private var budget: WorkBudget
     private var output: String = ""
     /// Validation skips records without bytes, so it has not limited their depth.
     private var recordDepth: Int = 0
@@ -14,8 +15,9 @@ struct PayloadDecoder {
     static func decode(validated payload: UnsafeRawBufferPointer, graph: TypeGraph, isRawBytes: Bool)
         throws(Violation) -> String
     {
-        var decoder = PayloadDecoder(graph: graph, reader: BinaryReader(payload))
-        if isRawBytes { try decoder.append(latin1: payload) } else { try decoder.value(graph.root) }
+        var decoder = PayloadDecoder(
+            graph: graph, reader: BinaryReader(payload), budget: WorkBudget(payloadBytes: payload.count))
+        if isRawBytes { try decoder.append(payload, of: graph.root) } else { try decoder.value(graph.root) }
         try decoder.checkSize()
         return decoder.output
     }
@@ -25,16 +27,25 @@ struct PayloadDecoder {
         switch graph[type].kind {
         case .null: output += "null"
         case .boolean: output += String(try reader.boolean())
-        case .int, .long: output += String(try reader.long())
+        case .int, .long:
+            let number = try reader.long()
+            guard case .temporal(let format)? = graph[type].logicalType else {
+                output += String(number)
+                break
+            }
+            append(text: format.text(of: Int64(number)), orRaw: .int(Int64(number)))
         case .float:
             let bits = try reader.take(4).loadUnaligned(as: UInt32.self)
             output += JSON.float(Float(bitPattern: UInt32(littleEndian: bits))).javaText
         case .double:
             let bits = try reader.take(8).loadUnaligned(as: UInt64.self)
             output += JSON.number(Double(bitPattern: UInt64(littleEndian: bits))).javaText
-        case .bytes: try append(latin1: reader.bytes())
-        case .fixed: try append(latin1: reader.take(graph[type].fixedSize))
-        case .string: try string()
+        case .bytes: try append(reader.bytes(), of: type)
+        case .fixed: try append(reader.take(graph[type].fixedSize), of: type)
+        case .string:
+            let text = try string()
+            let isValid = graph[type].logicalType == nil || UUIDText.bytes(of: text) != nil
+            append(text: isValid ? text : nil, orRaw: .string(text))
         case .enum:
             let symbols = graph[type].symbols
             Escape.appendJSON(symbols[try reader.symbol(of: symbols.count)], to: &output)
@@ -74,7 +85,8 @@ struct PayloadDecoder {
                 output += separator
                 separator = ","
                 if isMap {
-                    try string()
+                    let key = try string()
+                    Escape.appendJSON(key, to: &output)
                     output += ":"
                 }
                 try value(element)
@@ -83,15 +95,30 @@ struct PayloadDecoder {
         output += isMap ? "}" : "]"
     }
 
-    private mutating func string() throws(Violation) {
+    private mutating func string() throws(Violation) -> String {
         let bytes = try reader.bytes()
         try checkSize(adding: bytes.count)
-        Escape.appendJSON(String(decoding: bytes, as: UTF8.self), to: &output)
+        return String(decoding: bytes, as: UTF8.self)
     }
 
-    private mutating func append(latin1 bytes: UnsafeRawBufferPointer) throws(Violation) {
-        try checkSize(adding: bytes.count)
-        Escape.appendJSON(String(decoding: bytes.map { UInt16($0) }, as: UTF16.self), to: &output)
+    private mutating func append(_ buffer: UnsafeRawBufferPointer, of type: Int) throws(Violation) {
+        try checkSize(adding: buffer.count)
+        let bytes = Array(buffer)
+        guard let logicalType = graph[type].logicalType else {
+            output += JSON.latin1(bytes).description
+            return
+        }
+        var significant = bytes
+        if case .decimal = logicalType, graph[type].kind == .fixed {
+            significant = DecimalNumber.shortened(bytes)
+        }
+        let text = try logicalType.text(of: significant, budget: &budget)
+        append(text: text, orRaw: .latin1(bytes))
+    }
+
+    /// - Parameter text: nil for a value that its logical type does not have.
+    private mutating func append(text: String?, orRaw raw: @autoclosure () -> JSON) {
+        output += (text.map(JSON.string) ?? .object([(LogicalType.rawMember, raw())])).description
     }
 
     private func checkSize(adding count: Int = 0) throws(Violation) {

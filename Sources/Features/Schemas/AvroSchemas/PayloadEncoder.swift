@@ -2,8 +2,8 @@ import JSONValues
 import SchemaModel
 import Vocabulary
 
-/// Converts Avro's JSON encoding to a binary payload. It also accepts a union's value without the object that
-/// names its branch, and records that omit fields with defaults.
+/// Converts Avro's JSON encoding to a binary payload. Logical types take the forms of `LogicalType`. It also accepts a
+/// union's value without the object that names its branch, and records that omit fields with defaults.
 struct PayloadEncoder {
     /// A type's use for one array or object.
     private struct Use: Hashable {
@@ -26,13 +26,13 @@ struct PayloadEncoder {
         let depth: Int
     }
 
-    private typealias Branch = (position: Int, content: JSON)
+    private typealias Branch = (position: Int, content: JSON, isNamed: Bool)
 
     private let graph: TypeGraph
     private var budget: WorkBudget
     private var output: [UInt8] = []
     private var depth: Int = 0
-    /// A default never names a branch, and may have unknown fields.
+    /// A default never names a branch, may have unknown fields, and has no logical types.
     private var isInDefault: Bool = false
     /// While true, the output will be discarded.
     private var isTrying: Bool = false
@@ -41,22 +41,24 @@ struct PayloadEncoder {
     private var defaults: [Default: Result<[UInt8], Violation>] = [:]
 
     static func encode(_ text: [UInt8], graph: TypeGraph, isRawBytes: Bool) throws(Violation) -> [UInt8] {
-        let json: JSON
-        do {
-            // A union's object can enclose each level, and the innermost value.
-            json = try JSON.parseLeniently(text, depthMax: 2 * SchemaLimits.depth + 1)
-        } catch {
-            let reason = "the JSON has \(error.reason) at line \(error.line), column \(error.column)"
-            throw error.isOverLimit ? Violation(overLimit: reason) : Violation(reason)
-        }
+        let json = try JSON(payload: text)
         var encoder = PayloadEncoder(graph: graph, budget: WorkBudget(payloadBytes: text.count))
         defer { withExtendedLifetime(json) {} }
-        if isRawBytes, let string = json.string { return try encoder.latin1(string) }
+        if isRawBytes, let string = try encoder.underlying(json, of: graph.root).string {
+            return try encoder.latin1(string)
+        }
         try encoder.write(json, as: graph.root)
         return encoder.output
     }
 
-    private mutating func write(_ value: JSON, as type: Int) throws(Violation) {
+    private mutating func underlying(_ value: JSON, of type: Int) throws(Violation) -> JSON {
+        guard !isInDefault, let logicalType = graph[type].logicalType else { return value }
+        try spend((value.string ?? "").utf8.count / 4)
+        return try logicalType.encode(value, as: graph[type], budget: &budget)
+    }
+
+    private mutating func write(_ given: JSON, as type: Int) throws(Violation) {
+        let value = try underlying(given, of: type)
         let (kind, text) = (graph[type].kind, value.string ?? "")
         try spend(1 + text.utf8.count / 16)
         guard kind.hasShape(of: value) else { throw Violation("expected \(graph[type].summary)") }
@@ -64,22 +66,18 @@ struct PayloadEncoder {
         case .null: break
         case .boolean: output.append(value.isTrue ? 1 : 0)
         case .int, .long:
-            guard let number = value.integer, kind == .long || Int32(exactly: number) != nil else {
+            guard let number = value.exactInteger, kind == .long || Int32(exactly: number) != nil else {
                 throw .integerRange
             }
-            write(long: Int(number))
-        case .float, .double:
-            guard let number = value.floatingPoint,
-                kind == .double || Float(number).isFinite == number.isFinite
-            else {
-                throw Violation("number out of range")
-            }
-            let bits = kind == .double ? number.bitPattern : UInt64(Float(number).bitPattern)
-            for byte in 0..<(kind == .double ? 8 : 4) {
-                output.append(UInt8(truncatingIfNeeded: bits >> (8 * byte)))
-            }
-        case .string: write(bytes: Array(text.utf8))
-        case .bytes: write(bytes: try latin1(text))
+            output.append(avroLong: Int(number))
+        case .float:
+            let bits = try value.rounded(to: Float.self, isDefault: isInDefault).bitPattern
+            output += withUnsafeBytes(of: bits.littleEndian, Array.init)
+        case .double:
+            let bits = try value.rounded(to: Double.self, isDefault: isInDefault).bitPattern
+            output += withUnsafeBytes(of: bits.littleEndian, Array.init)
+        case .string: output.append(avroBytes: Array(text.utf8))
+        case .bytes: output.append(avroBytes: try latin1(text))
         case .fixed:
             let bytes = try latin1(text)
             guard bytes.count == graph[type].fixedSize else {
@@ -90,7 +88,7 @@ struct PayloadEncoder {
             guard let position = graph[type].positions[text] else {
                 throw Violation("not a symbol of \(graph[type].summary)")
             }
-            write(long: position)
+            output.append(avroLong: position)
         case .union: try write(value, union: type)
         case .record, .array, .map:
             guard depth < SchemaLimits.depth else { throw .tooDeep }
@@ -107,16 +105,16 @@ struct PayloadEncoder {
 
     private mutating func write(collection: JSON, of element: Int) throws(Violation) {
         let count = collection.array?.count ?? collection.members.count
-        if count > 0 { write(long: count) }
+        if count > 0 { output.append(avroLong: count) }
         for (index, item) in collection.items.enumerated() {
             do { try write(item, as: element) } catch { throw error.inside(index: index) }
         }
         for (key, item) in collection.members {
             try spend(key.utf8.count / 16)
-            write(bytes: Array(key.utf8))
+            output.append(avroBytes: Array(key.utf8))
             do { try write(item, as: element) } catch { throw error.inside(field: key) }
         }
-        write(long: 0)
+        output.append(avroLong: 0)
     }
 
     private mutating func write(_ members: [(String, JSON)], record type: Int) throws(Violation) {
@@ -181,7 +179,7 @@ struct PayloadEncoder {
     }
 
     private mutating func write(_ branch: Branch, of branches: [Int]) throws(Violation) {
-        write(long: branch.position)
+        output.append(avroLong: branch.position)
         try write(branch.content, as: branches[branch.position])
     }
 
@@ -193,49 +191,48 @@ struct PayloadEncoder {
         isTrying = true
         defer { isTrying = wasTrying }
         var firstFailure: Violation?
+        var match: Branch?
         for candidate in candidates {
+            let type = graph[branches[candidate.position]]
+            let matched = match.map { graph[branches[$0.position]] }
+            if let matched, matched.kind != type.kind { continue }
             defer { output.removeLast(output.count - start) }
-            do {
-                try write(candidate, of: branches)
-                return .success(candidate)
-            } catch {
+            do { try write(candidate, of: branches) } catch {
                 if error.isOverLimit { throw error }
                 try spend(2)
                 firstFailure = firstFailure ?? error
+                continue
             }
+            // Named types that look alike, such as two events with the same fields, mean different things.
+            if let matched {
+                return .failure(
+                    Violation(
+                        "matches both \(matched.summary) and \(type.summary); name the branch, as in {\"NAME\": VALUE}"
+                    ))
+            }
+            if isInDefault || candidate.isNamed || !type.kind.isNamed { return .success(candidate) }
+            match = candidate
         }
-        return .failure(firstFailure ?? Violation("matches no branch of the union"))
+        return match.map { .success($0) }
+            ?? .failure(firstFailure ?? Violation("matches no branch of the union"))
     }
 
     /// The branches to try, best first.
     private mutating func candidates(for value: JSON, among branches: [Int]) throws(Violation) -> [Branch] {
         try spend(1 + branches.count / 4)
-        let kinds = branches.map { graph[$0].kind }
-        var candidates = kinds.indices.filter { kinds[$0].hasShape(of: value) }.map {
-            (position: $0, content: value)
-        }
+        let logicalTypes = branches.map { isInDefault ? nil : graph[$0].logicalType }
+        var candidates: [Branch] = branches.indices.filter {
+            logicalTypes[$0]?.hasShape(of: value) ?? graph[branches[$0]].kind.hasShape(of: value)
+        }.map { ($0, value, false) }
         if isInDefault { return candidates }
-        candidates.sort { kinds[$0.position].rank < kinds[$1.position].rank }
+        let ranks = branches.map { graph[$0].logicalType == nil ? graph[$0].kind.rank : 0 }
+        candidates.sort { ranks[$0.position] < ranks[$1.position] }
         if value.members.count == 1, let (name, content) = value.members.first,
             let position = branches.firstIndex(where: { graph[$0].name.full.exact == name.exact })
         {
-            candidates.insert((position, content), at: 0)
+            candidates.insert((position, content, true), at: 0)
         }
         return candidates
-    }
-
-    private mutating func write(long: Int) {
-        var rest = UInt(bitPattern: (long << 1) ^ (long >> 63))
-        while rest >= 0x80 {
-            output.append(UInt8(truncatingIfNeeded: rest) | 0x80)
-            rest >>= 7
-        }
-        output.append(UInt8(rest))
-    }
-
-    private mutating func write(bytes: [UInt8]) {
-        write(long: bytes.count)
-        output += bytes
     }
 
     private func latin1(_ text: String) throws(Violation) -> [UInt8] {
@@ -257,8 +254,10 @@ extension TypeKind {
             (.record, .object):
             true
         case (.string, .string), (.bytes, .string), (.fixed, .string), (.enum, .string): true
-        case (.int, .int), (.long, .int), (.int, .bigInteger), (.long, .bigInteger): true
-        // The JSON parser may have rounded a larger number.
+        case (.int, .int), (.long, .int): true
+        case (.int, .bigInteger(let text)), (.long, .bigInteger(let text)):
+            value.exactInteger != nil || text.utf8.dropFirst().allSatisfy { $0 &- 0x30 < 10 }
+        // The schema's parser may have rounded a larger default.
         case (.int, .number(let number)), (.long, .number(let number)):
             value.integer != nil && number.magnitude < 0x1p53
         case (.float, _), (.double, _): value.floatingPoint != nil

@@ -81,6 +81,7 @@ struct SchemaParser {
 
         var result = AvroType(kind)
         result.properties = properties(of: json, except: Self.typeAttributes)
+        result.logicalType = LogicalType(json, on: result)
         if kind == .array || kind == .map {
             let key = kind == .array ? "items" : "values"
             guard let element = json[key] else { throw path.locate("Every \(keyword) needs '\(key)'.") }
@@ -147,6 +148,7 @@ struct SchemaParser {
                 throw path.locate("The \(result.summary) needs a 'size' from 0 to \(Int32.max).")
             }
             result.fixedSize = Int(size)
+            result.logicalType = LogicalType(json, on: result)
         }
         if isFirst {
             (types[index], paths[index]) = (result, path)

@@ -38,6 +38,7 @@ struct AvroType {
     /// Of the fields or symbols.
     var positions: [ExactText: Int] = [:]
     var fixedSize: Int = 0
+    var logicalType: LogicalType?
 
     init(_ kind: TypeKind, name: TypeName? = nil) {
         self.kind = kind

@@ -81,6 +81,10 @@ import Testing
     private static let abbreviated: [(String, String, String)] = [
         ("['double','int','long']", "3000000000", "{'long':3000000000}"),
         ("['long','double']", "100000000000000000000", "{'double':1.0E20}"),
+        ("['long','double']", "9007199254740993.0", "{'long':9007199254740993}"),
+        ("'double'", "123456789012345680000", "1.2345678901234568E20"),
+        ("'float'", "16777217.0", "1.6777216E7"),
+        ("[\(record("'int'")),\(record("'int'", name: "Q"))]", "{'Q':{'f0':1}}", "{'Q':{'f0':1}}"),
         (record("'int'"), "{'f0':'a','f0':2}", "{'f0':2}"),
         ("['float','double']", "0.1", "{'double':0.1}"),
         ("['bytes','string']", "'a'", "{'string':'a'}"),
@@ -104,7 +108,17 @@ import Testing
         ("['null',\(array(of: "'int'"))]", "[1,1.5]", "$[1]: expected int"),
         ("['null']", "1", "$: matches no branch of the union"),
         ("'float'", "1e39", "$: number out of range"), (fixed(), "'a'", "$: expected a length of 2"),
-        ("'long'", "9007199254740993.0", "$: expected long"),
+        ("'long'", "1.00000000000000000001", "$: expected long"),
+        ("'double'", "1e999", "$: number out of range"), ("'float'", "1e-60", "$: number out of range"),
+        ("'float'", "16777217", "$: the type cannot hold this integer exactly; add .0 to have it rounded"),
+        (
+            "'double'", "9007199254740993",
+            "$: the type cannot hold this integer exactly; add .0 to have it rounded"
+        ),
+        (
+            "[\(record("'int'")),\(record("'long'", name: "Q"))]", "{'f0':1}",
+            #"$: matches both record 'R' and record 'Q'; name the branch, as in {"NAME": VALUE}"#
+        ),
         ("'bytes'", "'€'", "$: each byte must be a character from U+0000 to U+00FF"),
     ]
 
