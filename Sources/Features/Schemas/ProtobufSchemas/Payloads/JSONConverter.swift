@@ -22,34 +22,15 @@ struct JSONConverter {
 
     func encode(_ json: [UInt8], as message: Int) throws(Violation) -> [UInt8] {
         guard json.count <= SchemaLimits.decodedBytes else { throw .tooLarge }
-        try Self.checkNesting(json)
         // For each JSON value, libprotobuf searches the fields or enum values linearly.
         let types = ConverterTypes(
             files: files, table: table, root: message, widthMax: (1 << 29) / max(json.count, 1))
-        let (isOK, bytes) = try types.convert(json, toJSON: false)
+        let (isOK, bytes) = try types.convert(JSONPreparation.prepare(json), toJSON: false)
         guard isOK else { throw Self.violation(bytes, depthMax: SchemaLimits.depth) }
         var rewriter = PayloadRewriter(types: types, table: table, for: .wire)
         let body = try rewriter.rewrite(RawMessage(bytes[...]), as: message)
         try PayloadValidator(table).validate(body[...], as: message)
         return body
-    }
-
-    /// libprotobuf limits the nesting of objects, but not of arrays. It also accepts single quotes.
-    private static func checkNesting(_ json: [UInt8]) throws(Violation) {
-        var depth = 0
-        var bytes = json.makeIterator()
-        while let byte = bytes.next() {
-            switch Unicode.Scalar(byte) {
-            case "{", "[": depth += 1
-            case "}", "]": depth -= 1
-            case "\"", "'":
-                while let inner = bytes.next(), inner != byte {
-                    if inner == UInt8(ascii: "\\") { _ = bytes.next() }
-                }
-            default: break
-            }
-            guard depth <= SchemaLimits.depth else { throw .tooDeep }
-        }
     }
 
     /// libprotobuf's messages have the form `(path): reason`. They quote values, which a violation must not.
