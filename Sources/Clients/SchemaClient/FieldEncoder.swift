@@ -16,12 +16,18 @@ package struct FieldEncoder {
                 description: "Subject '\(schema.subject)' is not Protobuf, so it has no message types.")
         }
         guard let id = schema.id else { throw RegistryFailure.invalid("it has no id") }
-        if ["domainRules", "encodingRules"].contains(where: {
-            schema.json["ruleSet"]?[$0]?.items.isEmpty == false
-        }) {
-            registry.warn(
-                "The rules of schema \(id) are not run. If they encrypt or transform data, use a serializer.")
+        let rules: [JSON] = ["domainRules", "encodingRules"].flatMap {
+            schema.json["ruleSet"]?[$0]?.items ?? []
         }
+        .filter { $0["disabled"]?.isTrue != true && $0["mode"]?.string != "READ" }
+        if let rule = rules.first(where: { $0["kind"]?.string != "CONDITION" }) {
+            throw RegistryFailure(
+                status: 422, code: 422,
+                description:
+                    "Schema \(id) has the rule '\(rule["name"]?.string ?? "")', which encrypts or transforms records. Only a serializer can run it, so write with one."
+            )
+        }
+        if !rules.isEmpty { registry.warn("The conditions in the rules of schema \(id) are not checked.") }
         prefix = [0] + withUnsafeBytes(of: id.bigEndian, Array.init)
         (parsed, self.message) = (try registry.parse(schema.source, of: schema.subject).schema, message)
     }
