@@ -10,7 +10,7 @@ struct SchemaConfigure: ParsableCommand {
         abstract: "Show or set the compatibility level and the mode.",
         discussion: """
             Without a subject, shows or sets the defaults. The value 'default' removes the subject's own \
-            mode, or its own config with the compatibility level.
+            mode or level.
 
             Examples:
               needletail schema config orders-value
@@ -68,9 +68,14 @@ struct SchemaConfigure: ParsableCommand {
             try registry.send("PUT", path, ["force": "\(force)"], body: [member: .string(value)])
             return
         }
-        do { try registry.send("DELETE", path) } catch let failure as RegistryFailure
-            where failure.status == 404
-        {
+        do {
+            // DELETE would also remove the other settings, such as an alias or default rules.
+            if member == "compatibility", try registry.send("GET", path).members.count > 1 {
+                try registry.send("PUT", path, body: [member: .null])
+            } else {
+                try registry.send("DELETE", path)
+            }
+        } catch let failure as RegistryFailure where failure.status == 404 {
             complain("the \(member) was already the default")
         }
     }

@@ -90,6 +90,12 @@ def test_config_sets_a_level_and_a_mode_together(run):
     assert run("schema config set --compatibility default --mode default").stdout == run("schema config").stdout
 
 
+def test_the_default_level_leaves_a_subjects_other_settings(run, registry):
+    registry.call("PUT", "config/kept", {"compatibility": "NONE", "normalize": True})
+    run("schema config kept --compatibility default")
+    assert registry.get("config/kept") == {"compatibilityLevel": "BACKWARD", "normalize": True}
+
+
 def test_delete_removes_one_latest_version_and_confirms_permanent_deletions(run, registry):
     for kind in "int", "long", "double":
         registry.register("gone", avro("Gone", n=kind))
@@ -200,10 +206,11 @@ def test_acl_commands_take_subjects(run):
     assert len(rows(run("acl list --subject shop-a --json"))) == 1
 
 
-def test_an_encrypted_payload_is_accepted_and_skipped_rules_are_reported(cluster, registry, run):
+def test_an_encrypted_payload_is_accepted_and_produce_writes_no_plain_one(cluster, registry, run):
     cluster.create("sealed", config={"value.schema.validation": "payload"})
     body = {"schema": '"int"', "ruleSet": {"encodingRules": [{"name": "seal", "type": "ENCRYPT_PAYLOAD"}]}}
     added = registry.call("POST", "subjects/sealed-value/versions", body)
     assert "encoding rules" in added["warnings"][0]
     assert send(Producer(cluster.client_config()), "sealed", [framed(added["id"], b"ciphertext")]) == [None]
-    assert "are not run" in run("produce sealed --value-subject sealed-value", "1\n").stderr
+    assert "Only a serializer" in run("produce sealed --value-subject sealed-value", "1\n", code=1).stderr
+    assert len(cluster.values("sealed")[0]) == 1
