@@ -138,6 +138,7 @@ final class MirrorCommands {
         let isSuccess = host.run(arguments + (arguments[0] == "demote" ? [] : extraOptions))
         messages = host.messages
         if wasReported("needs metadata.version", "--no-acls") { extraOptions.append("--no-acls") }
+        if wasReported("pass --accept-loss") { extraOptions.append("--accept-loss") }
         return isSuccess
     }
 
@@ -153,8 +154,17 @@ final class MirrorCommands {
 
     private func promote(_ topics: [String], until death: Instant) -> Bool {
         let (start, quietMs) = (world.now, Int64(2000))
+        let acceptsLoss: Bool = extraOptions.contains("--accept-loss")
+        let mirrors: [String] = topics.filter { name in
+            target.nodes.allSatisfy { $0.topology?.image.config(.topic(name))[MirrorConfig.source] != nil }
+        }
         let isSuccess = run(["promote", "--quiet-for=\(quietMs)ms"] + topics, until: death)
         second.plan.heal()
+        if isSuccess, !acceptsLoss,
+            let name = mirrors.first(where: { wasReported("topic \($0) ", "before they were copied") })
+        {
+            world.fail("a promotion refuses an incomplete copy", "\(name) was promoted")
+        }
         for log in logs
         where isSuccess && topics.contains(log.topicName) && log.isCertain && log.certainSince <= start {
             let momentMs = world.wallClockMs(at: start) + quietMs

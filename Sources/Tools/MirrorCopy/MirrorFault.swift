@@ -30,6 +30,8 @@ package struct MirrorFault: Hashable, Sendable, CustomStringConvertible {
 
         /// The target may have the only copy of some records.
         package var isLoss: Bool { self == .lostStart || self == .lostEnd }
+        /// The copy lacks records or deletions that the source has had.
+        package var isIncomplete: Bool { [.skipped, .missedTombstones, .lacksStart].contains(self) }
         /// It is damage to the records, and not the state of a running mirror, so a promotion keeps it.
         package var isPermanent: Bool {
             [.missedTombstones, .skipped, .missingSchemas, .unverified].contains(self)

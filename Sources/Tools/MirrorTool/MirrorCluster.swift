@@ -15,6 +15,8 @@ struct MirrorCluster {
         let value: String
         /// Set on the topic, not inherited from the broker.
         let isOverride: Bool
+        /// Set neither on the topic nor on its broker.
+        let isDefault: Bool
     }
 
     let link: MirrorLink
@@ -68,7 +70,9 @@ struct MirrorCluster {
                 var configs: [String: Config] = [:]
                 for config in result.configs {
                     configs[config.name] = config.value.map {
-                        Config(value: $0, isOverride: config.configSource == ConfigSource.topic.rawValue)
+                        Config(
+                            value: $0, isOverride: config.configSource == ConfigSource.topic.rawValue,
+                            isDefault: config.configSource == ConfigSource.default.rawValue)
                     }
                 }
                 found[result.resourceName.exact] = configs

@@ -84,7 +84,10 @@ struct MirrorCopy: ParsableCommand {
     @Option(help: ArgumentHelp("Do not copy this topic config. May be repeated.", valueName: "name"))
     var excludeConfig: [String] = []
 
-    @Option(help: ArgumentHelp("Replicas of each new topic. (default: as on the source)", valueName: "n"))
+    @Option(
+        help: ArgumentHelp(
+            "Replicas of each new topic. (default: the target's default, or the source's if that is more)",
+            valueName: "n"))
     var replicationFactor: Int16?
 
     @Option(
@@ -103,8 +106,11 @@ struct MirrorCopy: ParsableCommand {
             valueName: "host:port"))
     var metricsListen: String?
 
-    @Flag(help: "Exit when everything that was committed at the start is copied.")
+    @Flag(help: "Exit when everything that was written before the start is copied.")
     var once: Bool = false
+
+    @Flag(help: "With --once, succeed although records were deleted before they were copied.")
+    var acceptLoss: Bool = false
 
     @Flag(help: "Continue from a cluster that was restored from the source, and has another cluster id.")
     var restoredSource: Bool = false
@@ -155,9 +161,9 @@ struct MirrorCopy: ParsableCommand {
         link.observer = { metrics?.update($0, report) }
         try link.connect()
         if restoredSource { try session.adoptRestoredSource() }
-        let (inventory, missingACLs) = try session.check()
+        let (inventory, missingACLs) = try session.check(isOnce: once)
         if dryRun { return try printPlan(inventory, missingACLs: missingACLs, link) }
-        if once { return try session.copyOnce(intervalMs: interval.milliseconds) }
+        if once { return try session.copyOnce(intervalMs: interval.milliseconds, acceptsLoss: acceptLoss) }
         // A signal is how a mirror that follows its source is meant to stop.
         do { try session.follow(intervalMs: interval.milliseconds) } catch is MirrorLink.Interrupted {}
     }

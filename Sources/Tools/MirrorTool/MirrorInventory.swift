@@ -97,6 +97,11 @@ struct MirrorInventory {
             (0..<Int32(view?.partitions.count ?? 0)).map { TopicPartition(topic: name, partition: $0) }
         }
 
+        /// During a reassignment, a partition has more replicas than its topic's factor.
+        var sourceFactor: Int16 {
+            Int16(clamping: source?.partitions.map(\.replicas.count).filter { $0 > 0 }.min() ?? 1)
+        }
+
         var lacksPartitions: Bool {
             state == .mirroring && source?.partitions.count ?? 0 > target!.partitions.count
         }

@@ -13,7 +13,8 @@ struct MirrorPromote: ParsableCommand {
         commandName: "promote", abstract: "End mirroring, and make topics writable.",
         discussion: """
             Stop the topics' producers and consumers on the source first. This command copies the last records and \
-            group offsets, and refuses if the source still changes. It ends by comparing the clusters again.
+            group offsets, and refuses if the source still changes, or if records were skipped. It ends by \
+            comparing the clusters again.
 
             Examples:
               needletail mirror promote --all --from kafka:9092
@@ -45,6 +46,9 @@ struct MirrorPromote: ParsableCommand {
             "Promote in spite of problems, and give up what was not copied. Omit --from if the source is lost."
     )
     var force: Bool = false
+
+    @Flag(help: "Promote although the source deleted records or tombstones before they were copied.")
+    var acceptLoss: Bool = false
 
     @Flag(help: "Copy and check everything, but do not promote.") var dryRun: Bool = false
 
@@ -110,6 +114,7 @@ struct MirrorPromote: ParsableCommand {
         }
         inventory.updateFaults(from: faults)
         showFaults(of: inventory, report)
+        try requireNoProblems(report)
         let mirrors = known.filter(\.isMirror)
         let clusters = Set(
             mirrors.map { MirrorOrigin($0.targetConfigs[MirrorConfig.source]!.value).cluster })
@@ -144,9 +149,15 @@ struct MirrorPromote: ParsableCommand {
 
     /// With the source, this command checks for itself what the other faults record.
     private func showFaults(of inventory: MirrorInventory, _ report: MirrorReport) {
-        for fault in inventory.topics.flatMap(\.faultDescriptions)
-        where !source.isGiven || fault.kind.isLoss || fault.kind.isPermanent {
-            report.warnOnce(fault.message)
+        for topic in inventory.topics {
+            let isAccepted: Bool = acceptLoss || force || topic.state != .mirroring
+            for fault in topic.faultDescriptions {
+                if fault.kind.isIncomplete, fault.kind.isPermanent {
+                    report.incompleteCopy(fault, isAccepted: isAccepted)
+                } else if !source.isGiven || fault.kind.isLoss || fault.kind.isPermanent {
+                    report.warnOnce(fault.message)
+                }
+            }
         }
     }
 
@@ -163,6 +174,14 @@ struct MirrorPromote: ParsableCommand {
         _ link: MirrorLink, _ inventory: inout MirrorInventory, _ filter: NameFilter, _ topics: MirrorTopics,
         _ comparison: MirrorComparison, _ faults: MirrorFaultStore, _ report: MirrorReport
     ) throws {
+        if !acceptLoss, !force,
+            inventory.topics.contains(where: {
+                $0.state == .mirroring && ($0.has(.skipped) || $0.has(.missedTombstones))
+            })
+        {
+            showFaults(of: inventory, report)
+            try requireNoProblems(report)
+        }
         if try topics.addPartitions(to: inventory.topics) {
             inventory = try MirrorInventory.settled(
                 link, selecting: filter, failedCount: inventory.topics.count { $0.state == .new })

@@ -56,6 +56,15 @@ final class MirrorReport {
         }
     }
 
+    /// An incomplete copy is a problem until the operator accepts it, also for the process after the one that found it.
+    func incompleteCopy(_ fault: FaultDescription, isAccepted: Bool) {
+        if isAccepted {
+            warnOnce(fault.message)
+        } else {
+            problem("\(fault.message). To continue without them, pass --accept-loss")
+        }
+    }
+
     func problems(of copies: [PartitionCopy]) {
         for place in copies.filter(\.isHistoryUnverified).map(\.place).sorted() {
             warnOnce(

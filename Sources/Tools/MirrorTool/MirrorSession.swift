@@ -22,7 +22,7 @@ final class MirrorSession {
     private let report: MirrorReport
     private var groupCount: Int = 0
 
-    /// How long `--once` waits for the records that were written while it started.
+    /// How long `--once` waits for open transactions, and for the records that were written while it started.
     private static let finalWaitMs: Int64 = 3000
 
     init(
@@ -54,10 +54,13 @@ final class MirrorSession {
     }
 
     /// Refuses to start, before anything is changed, if a selected topic cannot be created or holds other data.
-    func check() throws -> (inventory: MirrorInventory, missingACLs: Int) {
+    func check(isOnce: Bool) throws -> (inventory: MirrorInventory, missingACLs: Int) {
         try topics.requireMirrorSupport()
         var inventory = try MirrorInventory(link, selecting: filter)
         for pattern in filter.unmatched(by: inventory.topics.map(\.name)) {
+            if isOnce {
+                throw MirrorError("nothing was copied, because no topic matches --topic '\(pattern)'")
+            }
             report.warnOnce("no topic matches --topic '\(pattern)' yet")
         }
         try MirrorCoverage(link, report: report).checkVisibility(topics: filter, groups: groups?.filter)
@@ -98,7 +101,7 @@ final class MirrorSession {
                 let starts = link.sourceStarts
                 try reporting { try copyGroups(isFinal: false) }
                 try reporting { try trim(inventory, upTo: starts) }
-                try reporting { try storeFaults(of: inventory) }
+                try reporting { try storeFaults(of: inventory, isFinal: false) }
             }
             report.problems(of: link.copier.copies)
             report.endPass(startedAt: start, groupCount: groupCount)
@@ -109,24 +112,25 @@ final class MirrorSession {
         }
     }
 
-    func copyOnce(intervalMs: Int64) throws {
+    func copyOnce(intervalMs: Int64, acceptsLoss: Bool) throws {
         // The records are copied even if the positions cannot be read.
         let read = Result { try positions?.read(isFinal: true) }
         if case .failure(let error) = read, !(error is MirrorError) { throw error }
         let inventory = try copyTopics()
         if case .success(let read?) = read { try positions?.hold(read, inventory) }
         try link.catchUp(every: intervalMs) { report.progress(link.copier, groupCount: groupCount) }
+        let heldBack = try awaitTransactions()
         report.problems(of: link.copier.copies)
         try schemas?.copy(for: inventory).values.sorted().forEach(report.problem)
-        try storeFaults(of: inventory)
+        try storeFaults(of: inventory, isFinal: true)
         for topic in inventory.topics
         where report.problems.isEmpty && (topic.state == .new || topic.lacksPartitions) {
             report.problem("topic \(topic.name) was not copied completely; run the command again")
         }
-        for copy in link.copier.copies.sorted(by: { $0.place < $1.place }) {
-            guard let source = copy.source, source.stable < source.end else { continue }
-            report.warnOnce(
-                "\(copy.place): an open transaction holds back the records from offset \(source.stable) on")
+        for copy in heldBack {
+            report.problem(
+                "\(copy.place): an open transaction holds back the records from offset \(copy.copiedEnd ?? 0) on; "
+                    + "run the command again when it has ended")
         }
         _ = try read.get()
         try positions?.awaitRecords(forMs: Self.finalWaitMs)
@@ -134,8 +138,31 @@ final class MirrorSession {
         try copyGroups(isFinal: true)
         try trim(inventory, upTo: starts)
         try faults.flush()
+        for topic in inventory.topics where topic.state == .mirroring {
+            for fault in FaultDescription.all(faults.faults(of: topic.target!.id), of: topic.name)
+            where fault.kind.isIncomplete {
+                report.incompleteCopy(fault, isAccepted: acceptsLoss)
+            }
+        }
         report.progress(link.copier, groupCount: groupCount)
         if !report.problems.isEmpty { throw ExitCode.failure }
+    }
+
+    /// Waits for the transactions that are open now. A busy source always has newer ones.
+    /// - Returns: the copies that they still hold back.
+    private func awaitTransactions() throws -> [PartitionCopy] {
+        var ends: [TopicPartition: Int64] = [:]
+        for copy in link.copier.copies {
+            if let source = copy.source, source.stable < source.end { ends[copy.place] = source.end }
+        }
+        let deadline = link.now.adding(milliseconds: Self.finalWaitMs)
+        while true {
+            let open = link.copier.copies.filter {
+                $0.problem == nil && ($0.copiedEnd ?? 0) < (ends[$0.place] ?? 0)
+            }
+            if open.isEmpty || link.now >= deadline { return open.sorted { $0.place < $1.place } }
+            try link.wait(milliseconds: 50)
+        }
     }
 
     @discardableResult
@@ -186,7 +213,7 @@ final class MirrorSession {
         try topics.trim(inventory, limits: limits, losses)
     }
 
-    private func storeFaults(of inventory: MirrorInventory) throws {
+    private func storeFaults(of inventory: MirrorInventory, isFinal: Bool) throws {
         faults.update(from: link.copier.copies)
         try schemas?.noteDifferences(in: inventory, faults)
         for topic in inventory.topics where topic.isMirror && topic.hasSameSourceCluster {
@@ -196,7 +223,7 @@ final class MirrorSession {
             guard topic.state == .mirroring else { continue }
             for fault in FaultDescription.all(faults.faults(of: id), of: topic.name) {
                 if fault.kind.isLoss { report.problem(fault.message) }
-                if fault.kind == .lacksStart { report.notCopied(fault.message) }
+                if fault.kind == .lacksStart, !isFinal { report.notCopied(fault.message) }
             }
         }
         try faults.flush()
@@ -219,18 +246,14 @@ final class MirrorSession {
         let (copied, queues) = try positions.copy(upTo: link.copiedEnds, isFinal: isFinal)
         groupCount = copied.count + queues.count
         noteWrongPositions(copied, queues)
-        if let delay = positions.delay {
-            if delay.isStuck {
-                report.problem(delay.message)
-            } else if isFinal {
-                report.warnOnce(delay.message)
-            }
-        }
+        if let delay = positions.delay, delay.isStuck || isFinal { report.problem(delay.message) }
         for group in copied {
             if let problem = group.problem { report.problem("group \(group.name): \(problem)") }
         }
         for queue in queues {
-            if let problem = queue.problem { report.notCopied("share group \(queue.name): \(problem)") }
+            guard let problem = queue.problem else { continue }
+            let message = "share group \(queue.name): \(problem)"
+            if isFinal { report.problem(message) } else { report.notCopied(message) }
         }
     }
 }

@@ -27,7 +27,10 @@ struct MirrorStatus: ParsableCommand {
     @Flag(help: "Show one row per partition.") var partitions: Bool = false
     @Flag(help: "Print one line of JSON per row.") var json: Bool = false
 
-    @Flag(help: "Exit 1 if a topic is refused or stopped, or the source got records after its promotion.")
+    @Flag(
+        help:
+            "Exit 1 if a topic is refused, stopped or incomplete, or the source got records after its promotion."
+    )
     var check: Bool = false
 
     func validate() throws {
@@ -53,7 +56,7 @@ struct MirrorStatus: ParsableCommand {
         }
     }
 
-    /// - Returns: false if a topic is refused or stopped, or has late writes.
+    /// - Returns: false if a topic is refused, stopped or incomplete, or has late writes.
     static func show(_ inventory: MirrorInventory, _ link: MirrorLink, byPartition: Bool, asJSON: Bool) throws
         -> Bool
     {
@@ -128,6 +131,7 @@ struct MirrorStatus: ParsableCommand {
             }
         }
         return refusals.isEmpty && !inventory.topics.contains(where: \.isStopped)
+            && !open.contains { $0.faults.contains(where: \.kind.isIncomplete) }
             && findings.allSatisfy { $0.missingFrom == nil }
     }
 }

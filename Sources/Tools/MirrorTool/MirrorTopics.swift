@@ -34,8 +34,9 @@ final class MirrorTopics {
         "cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms",
         "max.compaction.lag.ms",
         "max.message.bytes", "compression.type", "message.timestamp.type", "message.timestamp.before.max.ms",
-        "message.timestamp.after.max.ms", "min.insync.replicas",
+        "message.timestamp.after.max.ms",
     ]
+    private static let minInSync: String = TopicProperties.minInSyncReplicas.name
     private static let policy: String = TopicProperties.cleanupPolicy.name
     private static let deletingConfigs: [String] = [policy, "retention.ms", "retention.bytes"]
     /// Under these, no cleanup policy deletes a record.
@@ -83,6 +84,7 @@ final class MirrorTopics {
     func create(_ topics: [Topic], validateOnly: Bool) throws -> [String] {
         if topics.isEmpty { return [] }
         try readDefaults()
+        let defaultFactor: Int16 = try replicationFactor ?? readDefaultFactor(of: topics[0].name)
         var problems: [String] = []
         // One request may create 10,000 partitions.
         var batches: [[Topic]] = [[]]
@@ -97,12 +99,9 @@ final class MirrorTopics {
             var request = CreateTopicsRequest(
                 timeoutMs: Int32(clamping: target.link.timeoutMs / 2), validateOnly: validateOnly)
             request.topics = batch.map { topic in
-                // During a reassignment a partition has more replicas than usual.
+                // With -1, the topic gains replicas as the target gains brokers.
                 let factor =
-                    replicationFactor
-                    ?? Int16(
-                        clamping: topic.source!.partitions.map(\.replicas.count).filter { $0 > 0 }.min() ?? -1
-                    )
+                    replicationFactor ?? (topic.sourceFactor > defaultFactor ? topic.sourceFactor : -1)
                 let configs = wantedConfigs(of: topic).merging([MirrorConfig.source: "\(topic.origin)"]) {
                     $1
                 }
@@ -113,7 +112,6 @@ final class MirrorTopics {
                     validateOnly: validateOnly
                 ).topics[0]
             }
-            if replicationFactor == nil { try warnOfSingleReplicas(in: request) }
             for result in try target.call(request).topics {
                 let code = ErrorCode.of(result.errorCode)
                 // The next inventory shows whose topic it is.
@@ -128,13 +126,11 @@ final class MirrorTopics {
         return problems
     }
 
-    private func warnOfSingleReplicas(in request: CreateTopicsRequest) throws {
-        let names = request.topics.filter { $0.replicationFactor == 1 }.map(\.name)
-        guard let first = names.first, try target.metadata().brokers.count > 1 else { return }
-        let others = names.count > 1 ? " and \(names.count - 1) more" : ""
-        report.warnOnce(
-            "topic \(first)\(others) will have replication factor 1, as on the source, although the target has more brokers; "
-                + "pass --replication-factor, or raise it later with 'needletail topic alter'")
+    /// Asks with a topic's own name, which the user may create. 1 if the target does not tell.
+    private func readDefaultFactor(of name: String) throws -> Int16 {
+        let request = AdminRequests.createTopics(
+            [name], partitions: 1, replicationFactor: -1, configs: [], validateOnly: true)
+        return max(1, try target.call(request).topics.first?.replicationFactor ?? 1)
     }
 
     /// - Returns: whether any topic has grown.
@@ -169,6 +165,7 @@ final class MirrorTopics {
             guard config.isOverride, wanted[name] == nil, isCopied(name),
                 let source = topic.sourceConfigs[name]
             else { return false }
+            if name == Self.minInSync, (Int(config.value) ?? 0) > (Int(source.value) ?? 0) { return false }
             return !source.isOverride && source.value != config.value
         }
         return (set.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }, delete.keys.sorted())
@@ -268,12 +265,12 @@ final class MirrorTopics {
             // The target's defaults can change at any time, also while no mirror runs.
             let inherited: String? =
                 topic.targetConfigs[name].flatMap { $0.isOverride ? nil : $0.value } ?? defaults[name]
-            guard
-                config.isOverride || Self.deletingConfigs.contains(name)
+            let isWanted: Bool =
+                name == Self.minInSync
+                ? Self.isChosenMinimum(config, of: topic, insteadOf: inherited)
+                : config.isOverride || Self.deletingConfigs.contains(name)
                     || Self.inheritedConfigs.contains(name) && config.value != inherited
-            else { continue }
-            // Kafka's default of 1 is no decision to weaken the target's.
-            if !config.isOverride, name == "min.insync.replicas", config.value == "1" { continue }
+            guard isWanted else { continue }
             // Lifting the protection prepares a deletion, which is not copied either.
             if name == TopicProperties.deletionProtection.name, !config.value.lowercased().contains("true") {
                 continue
@@ -288,6 +285,18 @@ final class MirrorTopics {
             }
         }
         return wanted
+    }
+
+    /// A minimum of 1 is no decision to weaken the target's if the topic has only one replica. A broker's value, which
+    /// Kafka may have stored by itself, only raises it.
+    private static func isChosenMinimum(
+        _ config: MirrorCluster.Config, of topic: Topic, insteadOf inherited: String?
+    )
+        -> Bool
+    {
+        let minimum: Int = Int(config.value) ?? 1
+        if config.isOverride { return minimum > 1 || topic.sourceFactor > 1 }
+        return !config.isDefault && minimum > (inherited.flatMap { Int($0) } ?? 1)
     }
 
     /// The response to a validated creation lists a topic's configs. Without that, every inherited config is copied.

@@ -17,8 +17,8 @@ def pair(new_cluster):
     return [new_cluster(1, {"log.cleaner.backoff.ms": 50}).start() for _ in range(2)]
 
 
-def fail_over(source, target):
-    mirror(source, target, "--once", "--replication-factor", 1)
+def fail_over(source, target, code=0):
+    mirror(source, target, "--once", "--replication-factor", 1, code=code)
     target.tool("mirror", "promote", "--all", "--force")
 
 
@@ -26,8 +26,8 @@ def demote(source, target, *options, code=0):
     return mirror(source, target, "demote", "--all", "--quiet-for", "100ms", *options, code=code)
 
 
-def copied_count(source, target):
-    lines = mirror(source, target, "--once", "--json").splitlines()
+def copied_count(source, target, *options):
+    lines = mirror(source, target, "--once", "--json", *options).splitlines()
     return [json.loads(line) for line in lines if line.startswith("{")][-1]["copiedRecords"]
 
 
@@ -64,7 +64,7 @@ def test_diverged_records_are_listed_and_saved_and_leave_every_replica(new_clust
     absent = old.servers[2]
     absent.stop()
     assert "moved group g back" in demote(new, old, "--truncate")
-    assert old.committed("g", "t") == 100 and copied_count(new, old) == 29
+    assert old.committed("g", "t") == 100 and copied_count(new, old, "--accept-loss") == 29
     absent.start()
     old.wait_in_sync()
     old.tool("topic", "reassign", "t", "--replicas", 3)
@@ -101,7 +101,7 @@ def test_no_transaction_is_left_open(pair):
     # The copy ends at the open transaction, before the marker of the committed one.
     first.commit_transaction(30)
     eventually(lambda: bounds(old, "t") == (0, 13))
-    fail_over(old, new)
+    fail_over(old, new, code=1)
     new.write("t", {0: numbered(5)})
     assert "offsets 11 to 12" in demote(new, old, "--truncate")
     second.abort_transaction(30)

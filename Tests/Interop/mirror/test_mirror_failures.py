@@ -83,7 +83,7 @@ def test_a_source_with_another_history_is_not_appended(new_cluster, tmp_path):
     assert rows(target, "outrun") == rows(source, "outrun")
 
     target.tool("topic", "delete", "restored", "recreated")
-    mirror(source, target, "--once")
+    mirror(source, target, "--once", "--accept-loss")
     assert all(rows(target, topic) == rows(source, topic) for topic in ["restored", "recreated"])
 
 
@@ -103,8 +103,7 @@ def test_offsets_beyond_32_bits_are_kept(new_cluster):
     admin = AdminClient(source.client_config())
     result(admin.delete_records([TopicPartition("t", 0, far)]))
 
-    assert "topic t will have replication factor 1" in mirror(source, target, "--dry-run")
-    assert "replication factor" not in mirror(source, target, "--once", "--replication-factor", 3)
+    mirror(source, target, "--once")
     target.wait_in_sync()
     target.crash()
     target.start().wait_in_sync()

@@ -124,4 +124,5 @@ def test_a_standby_lacks_older_records_only_within_the_retention_size(new_cluste
     mirror(source, standby, "--once")
     standby.tool("topic", "trim", "t", "--before", 3 - kept_count, "--yes")
     assert bounds(source, "t") == (0, 3)
-    assert ("the target lacks older records" in mirror(source, standby, "--once")) == (kept_count == 1)
+    output = mirror(source, standby, "--once", code=int(kept_count == 1))
+    assert ("the target lacks older records" in output) == (kept_count == 1)

@@ -71,7 +71,8 @@ class Migration:
     def promote(self):
         """The exit code and the output."""
         command = [binary(), "mirror", "promote", "--all", "--quiet-for", "2s", *source_option(self.source)]
-        command += ["--bootstrap", self.proxy.bootstrap]
+        # The workload deletes records that may not have been copied yet.
+        command += ["--accept-loss", "--bootstrap", self.proxy.bootstrap]
         self.promoter = process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         try:
             output = process.communicate(timeout=90)[0]

@@ -106,7 +106,7 @@ def test_a_standby_that_lacks_older_records_has_a_fault_until_the_source_deletes
     source.write("t", {0: numbered(30)})
     mirror(source, standby, "--once")
     trim(standby, "t", 25)
-    assert "the target lacks older records" in mirror(source, standby, "--once")
+    assert "the target lacks older records" in mirror(source, standby, "--once", code=1)
     assert status(standby)["t"]["faults"] == ["target-lacks-start:0"]
     trim(source, "t", 25)
     mirror(source, standby, "--once")
@@ -311,7 +311,7 @@ def test_positions_and_the_deletion_of_input_wait_for_the_results(new_cluster, t
     source.commit("new", "in", 4)
     trim(source, "in", 4)
     for selection in [], ["--topic", "in"]:
-        assert "because out-0 lacks records" in mirror(source, standby, "--once", *selection)
+        assert "because out-0 lacks records" in mirror(source, standby, "--once", *selection, code=1)
         assert positions() == (1, 1) and standby.committed("new", "in") == 0 and bounds(standby, "in") == (0, 5)
 
     with RunningMirror(source, standby, tmp_path) as running:
