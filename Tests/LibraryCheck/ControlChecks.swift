@@ -55,14 +55,70 @@ struct ControlChecks {
         }
         try await consumer.commit()
         try await expect(admin.committedOffsets(ofGroup: name), [partition(0): 1])
-        // This loop leaves a record unconfirmed, of which the next one warns.
         seen += try await consumer.read(1).map(\.offset)
+        try consumer.markProcessed()
         try await consumer.run {
             seen.append($0.offset)
             consumer.shutDownGracefully()
         }
         try expect(seen, [0, 1, 1, 1, 2])
         try await expect(admin.committedOffsets(ofGroup: name), [partition(0): 3])
+    }
+
+    /// Whatever reads next gets the record on which a loop threw.
+    func loops() async throws {
+        let (admin, consumer) = try await (fill(), Consumer(cluster, topics: [name], group: name))
+        func loop(failingAt offset: Int64) async throws -> [Int64] {
+            var seen: [Int64] = []
+            try await expect(.refused) {
+                for try await record in consumer {
+                    seen.append(record.offset)
+                    if record.offset >= offset {
+                        throw NeedletailError(kind: .refused, description: "a failure")
+                    }
+                }
+            }
+            return seen
+        }
+        try await expect(loop(failingAt: 1), [0, 1])
+        try await expect(loop(failingAt: 2), [1, 2])
+        try await expect(consumer.poll(maximumCount: 1).map(\.offset), [2])
+        try await expect(loop(failingAt: 3), [2, 3])
+        try consumer.markProcessed()
+        try await expect(loop(failingAt: 4), [4])
+        try consumer.seek(partition(0), to: .offset(5))
+        try await expect(loop(failingAt: 5), [5])
+        try await consumer.commit()
+        try await expect(loop(failingAt: 6), [6])
+        try await consumer.run { _ in consumer.shutDownGracefully() }
+        try await expect(admin.committedOffsets(ofGroup: name), [partition(0): 7])
+    }
+
+    /// Another task cannot know whether the running handler will succeed.
+    func commitsBesideHandler() async throws {
+        var options = Consumer.Options()
+        options.commitsAutomatically = false
+        let admin = try await fill()
+        let consumer = try Consumer(cluster, topics: [name], group: name, options: options)
+        try await consumer.run { record in
+            guard record.offset == 3 else { return }
+            try await Task { try await consumer.commit() }.value
+            try await expect(admin.committedOffsets(ofGroup: name), [partition(0): 3])
+            try await consumer.commit()
+            try await expect(admin.committedOffsets(ofGroup: name), [partition(0): 4])
+            consumer.shutDownGracefully()
+        }
+    }
+
+    /// The group is at offset 2, and the log starts at 5.
+    func deletedRecords() async throws {
+        let strict = try Consumer(cluster, topics: [name], group: name)
+        try await expect(.notFound) { try await strict.poll() }
+        await strict.close()
+        var options = Consumer.Options()
+        options.continuesAfterDeletedRecords = true
+        try await expect(
+            Consumer(cluster, topics: [name], group: name, options: options).poll().first?.offset, 5)
     }
 
     func assignments() async throws {
@@ -101,6 +157,7 @@ struct ControlChecks {
         }
         let first = try Consumer(cluster, topics: [name], group: name, options: options)
         try await expect(first.read(2).map(\.offset), [9, 9])
+        try first.markProcessed()
         try await expect(events.next(), .assigned([partition(0), partition(1)]))
         async let _ = first.poll()
         let second = try Consumer(cluster, topics: [name], group: name)

@@ -42,6 +42,9 @@ enum LibraryCheck {
         case "seeks": try await records.seeks()
         case "receipts": try await controls.receipts()
         case "handlers": try await controls.handlers()
+        case "loops": try await controls.loops()
+        case "outside-commits": try await controls.commitsBesideHandler()
+        case "deleted-records": try await controls.deletedRecords()
         case "concurrent-order": try await concurrent.order()
         case "concurrent-skips": try await concurrent.skips()
         case "concurrent-prefix": try await concurrent.prefix()
@@ -114,8 +117,10 @@ func expectCancellation(
 }
 
 extension Consumer {
+    /// Like a poll, it takes the records of the last read as processed.
     func read(_ count: Int) async throws -> [ConsumerRecord] {
-        try await prefix(count).reduce(into: []) { $0.append($1) }
+        try markProcessed()
+        return try await prefix(count).reduce(into: []) { $0.append($1) }
     }
 }
 

@@ -95,6 +95,7 @@ struct RecordChecks {
         let consumer = try Consumer(cluster, topics: [topic])
         try consumer.seek(first, to: .offset(3))
         try await expect(consumer.read(2).map(\.offset), [3, 4])
+        try consumer.markProcessed()
         consumer.pause([first])
         try await producer.send(ProducerRecord(topic: topic, value: [99], partition: 1))
         try await expect(consumer.poll().map(\.value), [[99]])

@@ -74,6 +74,12 @@ public struct NeedletailError: Error, CustomStringConvertible {
         case .conflict(let reason): self.init(.conflict, reason)
         case .cluster(let cause): self.init(cause)
         case .topic(let name, let cause): self.init(cause, about: "topic \(name)")
+        case .partition(let place, .broker(.offsetOutOfRange, _)):
+            self.init(
+                ClientError.broker(
+                    .offsetOutOfRange,
+                    "the next offset is not in the log, so records may have been deleted unread; seek, reset the group's offsets, or set continuesAfterDeletedRecords"
+                ), about: "\(place)")
         case .partition(let place, let cause): self.init(cause, about: "\(place)")
         case .group(let name, let cause): self.init(cause, about: "group \(name)")
         case .znode(let path, let code): self.init(code, about: path)

@@ -22,7 +22,8 @@ final class ConsumingApplication: Application {
     func act() -> Bool {
         let partitions = session.partitions
         if world.workload.once(in: 10) {
-            partitions.returnUnconfirmed()
+            // `run` returns the records at once, and a loop leaves that to the next one.
+            if held.count % 2 == 0 { partitions.returnUnconfirmed() } else { partitions.changeReader() }
         } else {
             workload.read.processed.formUnion(held)
             partitions.confirm()

@@ -41,7 +41,7 @@ def test_the_manual_quotes_the_compiled_examples():
     ["admin", "failures", "positions", "seeks", "commits", "close-during-join", "transactions", "tasks"]
     + ["receipts", "assignments", "rebalances", "recreated-input", "concurrent-order", "concurrent-prefix"]
     + ["concurrent-skips", "concurrent-retries", "concurrent-seeks", "concurrent-submits"]
-    + ["concurrent-prefix-after-seek", "concurrent-commits"],
+    + ["concurrent-prefix-after-seek", "concurrent-commits", "handlers", "loops", "outside-commits"],
 )
 def test_scenario(cluster, scenario):
     check(scenario, cluster.servers[0].bootstrap)
@@ -68,10 +68,13 @@ def test_znodes_and_watches(cluster, scenario):
     check(scenario, cluster.hosts)
 
 
-def test_a_record_whose_handler_threw_comes_again_and_a_loop_warns(cluster, start):
-    program = start("handlers", cluster.servers[0].bootstrap)
-    assert program.process.wait(60) == 0, program.lines
-    assert "did not confirm" in program.errors
+def test_a_consumer_passes_deleted_records_only_if_it_is_asked_to(cluster):
+    name = "deleted-records"
+    cluster.create(name, [[1]])
+    cluster.write(name, {0: [b"record"] * 10})
+    cluster.commit(name, name, 2)
+    cluster.tool("topic", "trim", name, "--before", 5, "--yes")
+    check(name, cluster.servers[0].bootstrap)
 
 
 def test_services_finish_their_work_at_sigterm(cluster, start):

@@ -56,12 +56,6 @@ package final class AssignedPartitions {
         places { $0.lookup != nil && $0.hasUncommittedSeek && isFetchable($0) }
     }
 
-    var unconfirmed: (place: TopicPartition, offset: Int64)? {
-        held.first { $0.processed != $0.position && slots[$0.place] === $0 }.map {
-            ($0.place, $0.processed?.offset ?? -1)
-        }
-    }
-
     package func position(of place: TopicPartition) -> ReadPosition? { slots[place]?.position }
 
     /// Whether the calls since the last check have given the session work.
@@ -122,6 +116,13 @@ package final class AssignedPartitions {
 
     /// The records that are not confirmed will be returned again.
     package func returnUnconfirmed() { returnUnconfirmed { _ in true } }
+
+    /// For a reader that follows one which may have failed. The held records will be returned again, except those that
+    /// the application has since committed, or left with a seek.
+    package func changeReader() {
+        returnUnconfirmed { $0.processed != $0.position && !$0.hasSeekSinceHeld && seeks[$0.place] == nil }
+        confirm()
+    }
 
     private func returnUnconfirmed(where isChosen: (PartitionProgress) -> Bool) {
         let chosen: [PartitionProgress] = held.filter(isChosen)

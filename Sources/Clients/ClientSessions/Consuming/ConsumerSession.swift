@@ -23,7 +23,6 @@ package final class ConsumerSession: ClientSession {
     private var handshakeFailure: String?
     private var waiter: (() -> Void)?
     private var readAt: Instant
-    private var nextWarning: Instant = .distantPast
     private var readCount: Int = 0
     private var nextCheck: Instant = .distantPast
     private var outages: (fetcher: OutageWatch, coordinator: OutageWatch) = (
@@ -89,13 +88,6 @@ package final class ConsumerSession: ClientSession {
     package func endWait(at now: Instant?) {
         readAt = now ?? readAt
         waiter.take()?()
-    }
-
-    /// The first returned record that is neither processed nor committed, at most once a second.
-    package func takeUnconfirmed(at now: Instant) -> (place: TopicPartition, offset: Int64)? {
-        guard now >= nextWarning, !isClosing, let found = partitions.unconfirmed else { return nil }
-        nextWarning = now.adding(milliseconds: Self.checkMs)
-        return found
     }
 
     /// Commits the processed records, and leaves the group.

@@ -55,6 +55,8 @@ final class PartitionProgress {
     }
     var isHeld: Bool { firstUnprocessed != nil }
     var hasUncommitted: Bool { firstUncommitted != nil }
+    /// The application has chosen another position since it got the held records.
+    var hasSeekSinceHeld: Bool { seekSerial > heldSerial }
     var hasLoss: Bool { loss != nil }
     var hasUncommittedSeek: Bool { seekSerial > committedSerial }
 

@@ -21,9 +21,9 @@ extension Consumer {
         public var readsCommitted: Bool = true
         /// Commits the processed records every second, before a partition moves, and in ``Consumer/close()``.
         public var commitsAutomatically: Bool = true
-        /// If the next offset is no longer in the log, warns and continues at the oldest record. Otherwise reads throw
-        /// `notFound` until a seek.
-        public var continuesAfterDeletedRecords: Bool = true
+        /// If the next offset is no longer in the log, reads throw `notFound` until a seek. With this option, the consumer
+        /// warns instead, and continues at the oldest record.
+        public var continuesAfterDeletedRecords: Bool = false
         /// The group's protocol.
         public var groupProtocol: GroupProtocol = .consumer
         /// A member that does not read for so long leaves its group, until it reads again.

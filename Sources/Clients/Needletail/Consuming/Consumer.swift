@@ -8,7 +8,7 @@ import Vocabulary
 /// Reads topics, alone or as a member of a consumer group. It retries through outages, and logs them.
 ///
 /// One task at a time reads. With ``run(_:)``, a record counts as processed when its handler returns. In a loop, it does
-/// when the task asks for the next one, so an operator that reads ahead, such as `buffer`, is not safe. Until then, the
+/// when the same loop asks for the next one, so an operator that reads ahead, such as `buffer`, is not safe. Until then, the
 /// record is not committed automatically, and its partition does not move to another member.
 public final class Consumer: AsyncSequence, Sendable {
     /// Ends when the consumer is closed, and throws `CancellationError` when the task is cancelled.
@@ -18,7 +18,10 @@ public final class Consumer: AsyncSequence, Sendable {
 
         /// Waits for the next record.
         public func next(isolation actor: isolated (any Actor)?) async throws -> ConsumerRecord? {
-            if !belongsToRun { try consumer.requireNoRun() }
+            if !belongsToRun {
+                try consumer.requireNoRun()
+                consumer.isLoopLast.store(true, ordering: .relaxed)
+            }
             var obstacle = Obstacle.closed
             if let record = try consumer.readOne(&obstacle) { return record }
             return try await consumer.readOne(after: obstacle, isolation: actor)
@@ -41,6 +44,10 @@ public final class Consumer: AsyncSequence, Sendable {
     private let requestTimeout: Duration
     private let isShuttingDown: Atomic<Bool> = Atomic(false)
     private let isRunning: Atomic<Bool> = Atomic(false)
+    /// The task that has last called ``run(_:)``, in which its handler runs.
+    private let handlerTask: Atomic<UInt64> = Atomic(0)
+    /// Whether a loop has read since the last poll.
+    private let isLoopLast: Atomic<Bool> = Atomic(false)
     /// Set during `run(concurrency:_:)`. It changes only under the thread's lock.
     private let handlers: Mutex<HandlerPool?> = Mutex(nil)
     private var isConcurrent: Bool { handlers.withLock { $0 != nil } }
@@ -97,9 +104,10 @@ public final class Consumer: AsyncSequence, Sendable {
         try require(
             !isRunning.exchange(true, ordering: .acquiring), "another task is reading from the consumer")
         defer { isRunning.store(false, ordering: .releasing) }
+        handlerTask.store(currentTaskID(), ordering: .relaxed)
+        changeReader()
         do {
-            var records = makeAsyncIterator()
-            records.belongsToRun = true
+            let records = AsyncIterator(consumer: self, belongsToRun: true)
             while let record = try await records.next(isolation: #isolation) { try await handler(record) }
         } catch {
             thread.update { session, _ in session.partitions.returnUnconfirmed() }
@@ -125,10 +133,9 @@ public final class Consumer: AsyncSequence, Sendable {
             !isRunning.exchange(true, ordering: .acquiring), "another task is reading from the consumer")
         defer { isRunning.store(false, ordering: .releasing) }
         try Task.checkCancellation()
-        warnOfUnconfirmedRecord()
+        changeReader()
         let pool = try thread.withLock { session, _ in
             try require(!session.hasWaiter, "another task is reading from the consumer")
-            session.partitions.confirm()
             let pool: HandlerPool = HandlerPool(thread, session.partitions, concurrency: concurrency, handler)
             handlers.withLock { $0 = pool }
             return pool
@@ -158,22 +165,25 @@ public final class Consumer: AsyncSequence, Sendable {
         thread.update { session, _ in session.endWait(at: now()) }
     }
 
-    /// All iterators share one position. A new one passes the last record of the loop before it, and warns if that
-    /// was not committed, because a consumer cannot tell whether that loop has thrown.
+    /// All iterators share one position. A consumer cannot tell whether the last loop threw or used `break`, so a new
+    /// one starts with that loop's last record, unless ``markProcessed()``, a commit or a seek has followed it.
     public func makeAsyncIterator() -> AsyncIterator {
-        warnOfUnconfirmedRecord()
+        if !isRunning.load(ordering: .relaxed) { changeReader() }
         return AsyncIterator(consumer: self)
     }
 
-    private func warnOfUnconfirmedRecord() {
-        if let (place, offset) = thread.read({ $0.takeUnconfirmed(at: now()) }) {
-            reporter.warn(
-                "A new loop passes a record that the last loop did not confirm. If its handler threw, the record is skipped; use Consumer.run.",
-                ["partition": place, "offset": offset])
-        }
+    /// Counts the records that a loop or a poll has returned as processed, without reading more. Call it before you
+    /// leave a loop with `break`, or to skip the record on which one threw.
+    public func markProcessed() throws {
+        try requireNoRun()
+        thread.update { session, _ in session.partitions.confirm() }
     }
 
+    private func changeReader() { thread.update { session, _ in session.partitions.changeReader() } }
+
     /// Waits for records, and returns those of one partition that have arrived.
+    ///
+    /// The next poll counts them as processed. After a failure, seek back to the failed record, or use ``run(_:)``.
     /// - Returns: no records if the timeout ends first.
     /// - Throws: `closed` after a close or a graceful shutdown.
     public func poll(maximumCount: Int = 500, timeout: Duration? = nil) async throws -> [ConsumerRecord] {
@@ -183,6 +193,7 @@ public final class Consumer: AsyncSequence, Sendable {
             ContinuousClock.now
                 + .milliseconds(try Swift.max(.zero, $0).milliseconds(of: "timeout", atLeast: 0))
         }
+        if isLoopLast.exchange(false, ordering: .relaxed) { changeReader() }
         var records: [ConsumerRecord] = []
         while let obstacle = try read(atMost: maximumCount, { records.append($0) }) {
             let isLate = deadline.map { $0 <= .now } ?? false
@@ -276,8 +287,8 @@ public final class Consumer: AsyncSequence, Sendable {
     // MARK: - Positions
 
     /// Commits all records that the consumer has returned, and the positions of its seeks.
-    /// That includes a record whose handler is still running, except in ``run(concurrency:_:)``. There, a seek past
-    /// an unfinished record is left to a later commit.
+    /// During ``run(_:)``, only a call from the handler's task includes its record. In ``run(concurrency:_:)``, no call
+    /// includes an unfinished record, and a seek past one is left to a later commit.
     /// - Throws: `conflict` if some of their partitions have moved to another member, or the coordinator does not know
     ///   their topic. The others are committed.
     public func commit() async throws {
@@ -296,9 +307,10 @@ public final class Consumer: AsyncSequence, Sendable {
 
     private func commit(checkpoints: Checkpoints?) async throws {
         defer { extendLifetime(self) }
+        let isHandler: Bool = handlerTask.load(ordering: .relaxed) == currentTaskID()
         try await thread.start { session, finish in
-            session.commit(
-                checkpoints, includesHeld: !isConcurrent, at: now(), then: finish)
+            let includesHeld: Bool = !isConcurrent && (isHandler || !isRunning.load(ordering: .relaxed))
+            session.commit(checkpoints, includesHeld: includesHeld, at: now(), then: finish)
         }.value()
     }
 

@@ -122,9 +122,25 @@ final class AssignedPartitionsTests {
     }
 
     @Test func `an unconfirmed record can be returned again`() {
-        #expect(partitions.unconfirmed?.offset == 10)
         partitions.returnUnconfirmed()
-        #expect(partitions.unconfirmed == nil && start(committed: nil)?.offset == 10)
+        #expect(start(committed: nil)?.offset == 10)
+    }
+
+    @Test func `a new reader gets the record that the last one held`() {
+        partitions.changeReader()
+        #expect(start(committed: nil)?.offset == 10 && processed?.offset == 10)
+    }
+
+    @Test func `a new reader continues after a committed record, and keeps what was fetched`() throws {
+        partitions.didCommit(partitions.prepareCommit())
+        partitions.changeReader()
+        #expect(try read() == [11])
+    }
+
+    @Test func `a new reader follows a seek past the held record`() {
+        partitions.seek(place, to: .offset(Offset(12)))
+        partitions.changeReader()
+        #expect(start(committed: nil)?.offset == 12)
     }
 
     @Test func `an unconfirmed seek is not committed automatically`() {
