@@ -8,7 +8,7 @@ from confluent_kafka.admin import ConfigResource
 
 from Interop.campaigns.test_campaign import LOADS
 from Interop.cluster.test_replication import PARTITIONS, read
-from Support.broker import eventually
+from Support.broker import eventually, needletail
 from Support.clients.administration import result
 from Support.clients.librdkafka import AdminClient, Producer
 from Support.cluster import Cluster
@@ -95,7 +95,8 @@ def test_a_disk_a_node_and_a_topic_are_lost_under_load(plain, tmp_path):
     for server in cluster.servers:
         server.properties["remote.storage.url"] = f"file://{tmp_path}/bucket"
     cluster.start()
-    eventually(lambda: "numbers" in cluster.tool("cluster", "restore", "--list", "--topics", code=None), 120)
+    plan = ("topic", "restore", "numbers", "--as", "copy", "--dry-run")
+    eventually(lambda: needletail(*plan, "--bootstrap", loads[0].bootstrap).returncode == 0, 120, 1)
     before = read(loads[0].bootstrap, "numbers")
     cluster.tool("topic", "delete", "numbers")
     cluster.tool("topic", "restore", "numbers")
