@@ -106,7 +106,9 @@ package struct OptionSetting {
 
     /// Each of these turns the run without configuration on.
     private static var defaultsSetters: [String: Setter] {
-        let all: [String: Setter] = ["defaults": { $1 == "true" ? () : nil }, "losses": list(\.defaults.losses)]
+        let all: [String: Setter] = [
+            "defaults": { $1 == "true" ? () : nil }, "losses": list(\.defaults.losses),
+        ]
         return all.mapValues { setter in
             { options, text in
                 options.enableDefaults()

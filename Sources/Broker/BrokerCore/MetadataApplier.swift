@@ -40,7 +40,8 @@ struct MetadataApplier {
         (loop.image, loop.imageOffset) = (image, offset)
         if loop.phase == .registering { return services.loader.noteChanges(records) }
         loop.broker.topology.update { $0.image = image }
-        if records.contains(where: \.changesBrokerConfig) || image.staticInSyncMin != previous.staticInSyncMin {
+        if records.contains(where: \.changesBrokerConfig) || image.staticInSyncMin != previous.staticInSyncMin
+        {
             loop.reconfigure()
             services.reconciler.noteDefaultsChanged()
         }

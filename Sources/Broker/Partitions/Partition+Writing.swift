@@ -80,7 +80,8 @@ extension Partition {
             return Failure(
                 code: .notEnoughReplicas,
                 message:
-                    "\(id) has \(state.inSyncCount) in-sync replicas, min.insync.replicas is \(state.requiredInSync(inSyncMin))")
+                    "\(id) has \(state.inSyncCount) in-sync replicas, min.insync.replicas is \(state.requiredInSync(inSyncMin))"
+            )
         }
     }
 

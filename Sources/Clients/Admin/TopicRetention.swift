@@ -18,7 +18,7 @@ package struct TopicRetention: Equatable {
     package var bytes: Int64 { limit("retention.bytes") }
     package var ageMs: Int64 { limit("retention.ms") }
     /// For a share group's unfinished tasks.
-    package var taskAgeMs: Int64 { max(ageMs, Int64(text("share.retention.max.ms")) ?? 0) }
+    package var taskAgeMs: Int64 { Int64(text("share.retention.max.ms")).map { max(ageMs, $0) } ?? ageMs }
     /// A new record with an older timestamp is acknowledged, and then deleted at the next retention check.
     package var newRecordAgeMs: Int64 { text("message.timestamp.type") == "LogAppendTime" ? .max : ageMs }
 

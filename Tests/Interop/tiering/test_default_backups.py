@@ -1,10 +1,10 @@
 """A cluster whose files name a bucket, and say nothing else about backups."""
 
 import pytest
-from confluent_kafka.admin import AdminClient, ConfigResource, ConfigSource
+from confluent_kafka.admin import ConfigResource, ConfigSource
 
 from Support.broker import eventually
-from Support.clients.librdkafka import Producer
+from Support.clients.librdkafka import AdminClient, Producer
 from Support.clients.share_workers import drain, share_consumer
 from Support.features.tiering import bucket_properties, numbered, wait_collection, wait_restore_point
 

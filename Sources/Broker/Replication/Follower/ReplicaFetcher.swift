@@ -193,7 +193,8 @@ package final class ReplicaFetcher: PartitionObserver {
         guard let state = loop.topology.image.partitions[key], let topic = loop.topology.topic(id: key.topic)
         else { return false }
         return state.isr.count
-            < Redundancy.requiredInSync(topic.config.minInSyncReplicas, of: state.replicas.count - state.adding.count)
+            < Redundancy.requiredInSync(
+                topic.config.minInSyncReplicas, of: state.replicas.count - state.adding.count)
     }
 
     private func pace(_ session: LeaderSession, after byteCount: Int, on disk: BrokerDisk) {

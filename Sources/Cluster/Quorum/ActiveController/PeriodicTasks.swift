@@ -61,7 +61,9 @@ final class PeriodicTasks: ControllerPart {
     }
 
     private func growTopics() {
-        guard context.pacing.nextGrowthCheck <= now, grownAt != state.metadata.image.lastOffset else { return }
+        guard context.pacing.nextGrowthCheck <= now, grownAt != state.metadata.image.lastOffset else {
+            return
+        }
         context.pacing.nextGrowthCheck = now.adding(milliseconds: 1000)
         grownAt = state.metadata.image.lastOffset
         let records = state.metadata.growTopics()
