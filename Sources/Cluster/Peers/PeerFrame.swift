@@ -16,7 +16,8 @@ package enum PeerFrame {
     /// `sentAt` is by the sender's monotonic clock, and comes back in `clock`.
     case health(HealthReport, sentAt: Instant)
     /// The response to `health`: the sender's own wall clock, or if `isAgreed`, the time that it and other nodes agree on.
-    case clock(Timestamp, isAgreed: Bool, reportSentAt: Instant)
+    /// `history` needs `MetadataVersion.safeDefaults`.
+    case clock(Timestamp, isAgreed: Bool, history: ClockHistory?, reportSentAt: Instant)
 
     /// The versions of these frames that this release speaks. Two peers use the highest that both know.
     /// Version 4 adds `PeerHello.Details` and provisional votes.
@@ -60,11 +61,12 @@ package enum PeerFrame {
             out.put(type: Kind.health)
             report.encode(to: &out)
             out.put(sentAt.nanoseconds)
-        case .clock(let time, let isAgreed, let sentAt):
+        case .clock(let time, let isAgreed, let history, let sentAt):
             out.put(type: Kind.clock)
             out.put(time.milliseconds)
             out.put(isAgreed)
             out.put(sentAt.nanoseconds)
+            history?.encode(to: &out)
         }
         return out.framed()
     }
@@ -105,9 +107,12 @@ package enum PeerFrame {
         case .answer: self = .answer(id: try input.integer(UInt64.self), try PeerAnswer(from: &input))
         case .health: self = .health(try HealthReport(from: &input), sentAt: Instant(nanoseconds: try input.integer(Int64.self)))
         case .clock:
-            self = .clock(
-                Timestamp(milliseconds: try input.integer(Int64.self)), isAgreed: try input.boolean(),
-                reportSentAt: Instant(nanoseconds: try input.integer(Int64.self)))
+            let time: Timestamp = Timestamp(milliseconds: try input.integer(Int64.self))
+            let isAgreed: Bool = try input.boolean()
+            let sentAt: Instant = Instant(nanoseconds: try input.integer(Int64.self))
+            var history: ClockHistory?
+            if !input.isAtEnd { history = try ClockHistory(from: &input, at: sentAt) }
+            self = .clock(time, isAgreed: isAgreed, history: history, reportSentAt: sentAt)
         }
         try input.end()
     }

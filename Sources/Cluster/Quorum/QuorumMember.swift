@@ -226,7 +226,8 @@ package final class QuorumMember {
         case .ask(let id, let question): questions.ask(question, for: .peer(connection: link.connection.id, id: id))
         case .answer(let id, let answer): questions.answered(id, answer)
         case .health(let report, let sentAt): health.received(report, sentAt: sentAt, on: link)
-        case .clock(let time, let isAgreed, let sentAt): health.received(time, isAgreed: isAgreed, reportSentAt: sentAt, on: link)
+        case .clock(let time, let isAgreed, let history, let sentAt):
+            health.received(time, isAgreed: isAgreed, history: history, reportSentAt: sentAt, on: link)
         }
     }
 

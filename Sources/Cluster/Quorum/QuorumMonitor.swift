@@ -14,5 +14,6 @@ package protocol QuorumMonitor: AnyObject {
     /// Called in every turn, before the active controller runs.
     func advance()
     func received(_ report: HealthReport, sentAt: Instant, on link: PeerLink)
-    func received(_ time: Timestamp, isAgreed: Bool, reportSentAt: Instant, on link: PeerLink)
+    func received(
+        _ time: Timestamp, isAgreed: Bool, history: ClockHistory?, reportSentAt: Instant, on link: PeerLink)
 }

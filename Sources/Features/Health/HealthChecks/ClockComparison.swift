@@ -11,7 +11,7 @@ struct ClockComparison {
     private let toleranceMs: Int64
     private let holdMs: Int64
     private let trustMs: Int64
-    private var peers: [BrokerID: (offsets: [Int64], votes: Int, at: Instant)] = [:]
+    private var peers: [BrokerID: (offsets: [Int64], votes: Int, history: ClockHistory?, at: Instant)] = [:]
     /// The last offset that was accepted, and whether another node agreed with it.
     private var accepted: (offset: Int64, isAgreed: Bool)?
     private var jump: (to: Int64, at: Instant)?
@@ -31,10 +31,15 @@ struct ClockComparison {
     /// The size of the last jump that has entered the history since the last call.
     mutating func takeJumpMs() -> Int64? { unreportedJumpMs.take() }
 
+    /// Nil until the first comparison, because the stored history does not know how long the node was down.
+    func runningHistory(at now: Instant) -> ClockHistory? { isStarting ? nil : history?.continued(to: now) }
+
     /// A peer read `time` from its wall clock between `sentAt` and `now`.
     /// - Parameter isAgreed: other nodes agree with the peer, so it outvotes this one.
+    /// - Parameter history: the peer's `runningHistory`.
     mutating func add(
-        _ time: Timestamp, of peer: BrokerID, isAgreed: Bool = false, sentAt: Instant, at now: Instant
+        _ time: Timestamp, of peer: BrokerID, isAgreed: Bool = false, history: ClockHistory? = nil,
+        sentAt: Instant, at now: Instant
     ) {
         guard (now.adding(milliseconds: -toleranceMs)...now).contains(sentAt),
             time.milliseconds.magnitude < 1 << 55
@@ -43,7 +48,7 @@ struct ClockComparison {
         let votes = isAgreed ? 2 : 1
         let earlier =
             peers[peer].flatMap { $0.votes == votes ? $0.offsets.suffix(Self.samplesMax - 1) : nil } ?? []
-        peers[peer] = (earlier + [offset], votes, now)
+        peers[peer] = (earlier + [offset], votes, history, now)
     }
 
     /// - Parameter expectsPeers: there are other voters to compare with, although they may be silent now.
@@ -61,9 +66,29 @@ struct ClockComparison {
         if let jumpMs = followed.follow(time, at: now, trusting: -trustMs...forwardMs) {
             unreportedJumpMs = jumpMs
         }
-        history = followed
-        estimate.history = followed
+        history = mostCautious(followed, reading: time, at: now)
+        estimate.history = history
         return estimate
+    }
+
+    /// Only a node that was running can tell a jump from elapsed time, so a peer's history replaces this node's if
+    /// less time has passed by it. The peer need not have seen the jump to `time` yet.
+    private mutating func mostCautious(_ own: ClockHistory, reading time: Timestamp, at now: Instant)
+        -> ClockHistory
+    {
+        func slowestTime(_ history: ClockHistory) -> Int64 {
+            history.deletionTime(for: .min, at: time).milliseconds
+        }
+        // Skew and delay between nodes that agree must not add up to jumps as a history is passed around.
+        let marginMs: Int64 = max(trustMs, 4 * toleranceMs)
+        var chosen: ClockHistory = own
+        for peer in peers.keys.sorted() {
+            guard var other = peers[peer]?.history else { continue }
+            _ = other.follow(time, at: now, trusting: -marginMs...marginMs)
+            if slowestTime(chosen) - slowestTime(other) > marginMs { chosen = other }
+        }
+        if chosen != own { unreportedJumpMs = slowestTime(own) - slowestTime(chosen) }
+        return chosen
     }
 
     private mutating func compare(local: Int64, expectsPeers: Bool, at now: Instant) -> ClusterClock.Estimate

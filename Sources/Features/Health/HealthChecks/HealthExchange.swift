@@ -9,7 +9,7 @@ package import Quorum
 package import Vocabulary
 
 /// Sends this node's health reports to the voters, and collects the other nodes'. The response to a report carries
-/// the peer's wall clock.
+/// the peer's wall clock and its history.
 package final class HealthExchange: QuorumMonitor {
     private static let reportMs: Int64 = 500
     /// Fewer than three voters cannot outvote a clock, so they also compare with this many observers.
@@ -73,14 +73,17 @@ package final class HealthExchange: QuorumMonitor {
         let isAgreed =
             isClockAgreed && voters.keys.count < 3 && voters.contains(replica.me)
             && !voters.contains(key)
-        links.send(
-            .clock(isAgreed ? turn.now.timestamp : turn.systemTime, isAgreed: isAgreed, reportSentAt: sentAt),
-            on: link)
+        let time: Timestamp = isAgreed ? turn.now.timestamp : turn.systemTime
+        let history: ClockHistory? =
+            image.metadataVersion >= .safeDefaults ? clocks.runningHistory(at: now) : nil
+        links.send(.clock(time, isAgreed: isAgreed, history: history, reportSentAt: sentAt), on: link)
     }
 
-    package func received(_ time: Timestamp, isAgreed: Bool, reportSentAt: Instant, on link: PeerLink) {
+    package func received(
+        _ time: Timestamp, isAgreed: Bool, history: ClockHistory?, reportSentAt: Instant, on link: PeerLink
+    ) {
         guard let key = link.key else { return }
-        clocks.add(time, of: key.id, isAgreed: isAgreed, sentAt: reportSentAt, at: now)
+        clocks.add(time, of: key.id, isAgreed: isAgreed, history: history, sentAt: reportSentAt, at: now)
         if !isClockAgreed { _ = updateClock() }
     }
 

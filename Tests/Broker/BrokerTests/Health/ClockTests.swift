@@ -23,14 +23,15 @@ private final class NodeClock {
     }
 
     func run(
-        seconds: Int64 = 2, own: Int64, peers: [Int64], isAgreed: Bool = false, expectsPeers: Bool = true
+        seconds: Int64 = 2, own: Int64, peers: [Int64], isAgreed: Bool = false, expectsPeers: Bool = true,
+        historyOf witness: NodeClock? = nil
     ) {
         for _ in 0..<2 * seconds {
             now += 500
             for (index, error) in peers.enumerated() {
                 comparison.add(
                     Timestamp(milliseconds: trueOffset + now + error), of: BrokerID(Int32(index)),
-                    isAgreed: isAgreed,
+                    isAgreed: isAgreed, history: witness?.comparison.runningHistory(at: .ms(now)),
                     sentAt: .ms(now), at: .ms(now))
             }
             clock.publish(
@@ -135,6 +136,30 @@ struct ClockTests {
         restarted.run(own: 0, peers: [], expectsPeers: false)
         joined.run(own: 0, peers: [0, 0])
         #expect([restarted, joined].map { $0.deletionError(for: -2 * day, own: 0) } == [0, 0])
+    }
+
+    @Test(arguments: [0, 30 * day])
+    func `a starting node learns of a jump from a running peer, even before that has seen it`(seen: Int64) {
+        let witness = NodeClock()
+        witness.run(own: 30 * day, peers: [0, 0])
+        witness.run(own: 30 * day, peers: [seen, 0])
+        node.run(seconds: 4, own: 0, peers: [])
+        node.run(own: 30 * day, peers: [30 * day], historyOf: witness)
+        #expect(node.deletionError(for: -day, own: 30 * day) == 0)
+        #expect(node.deletionError(for: 31 * day, own: 30 * day) == 30 * day)
+    }
+
+    @Test func `a peer that has missed a jump does not erase it`() {
+        let newcomer = NodeClock()
+        newcomer.run(own: 30 * day, peers: [30 * day])
+        node.run(own: 0, peers: [0])
+        node.run(own: 30 * day, peers: [30 * day], historyOf: newcomer)
+        #expect(node.deletionError(for: -day, own: 30 * day) == 0)
+    }
+
+    @Test func `the stored history of a peer that is starting does not pass for a jump`() {
+        node.run(own: 0, peers: [0], historyOf: NodeClock(lastRun: -day))
+        #expect(node.deletionError(for: -2 * day, own: 0) == 0)
     }
 
     @Test func `a wrong clock that peers outvote delays no deletion`() {
