@@ -40,8 +40,12 @@ package struct ClockHistory: Equatable, Sendable {
     /// - Parameter now: `Moment.expiryTime`.
     package func deletionTime(for stamp: Int64, at now: Timestamp) -> Timestamp {
         var time: Int64 = now.milliseconds
+        // A period's clock runs on for up to five minutes after its last stored reading, and producers may be ahead.
+        let overrunMs: Int64 = 300_000 + Self.slackMs
         // The slowest clock that has reached the timestamp may have written it.
-        if let period = periods.first(where: { stamp <= $0.end }) { time = min(time, reading - period.lagMs) }
+        if let period = periods.first(where: { stamp <= $0.end + overrunMs }) {
+            time = min(time, reading - period.lagMs)
+        }
         if stamp < start, !periods.contains(where: { $0.start <= stamp && stamp <= $0.end }),
             let period = periods.filter({ $0.end < stamp }).max(by: { $0.end < $1.end })
         {

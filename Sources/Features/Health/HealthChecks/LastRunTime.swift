@@ -10,6 +10,7 @@ import Vocabulary
 /// against a wrong clock.
 package final class LastRunTime: LoopService {
     private static let intervalMinMs: Int64 = 10_000
+    /// `ClockHistory.deletionTime` allows for this much unrecorded time at the end of a run.
     private static let intervalMaxMs: Int64 = 300_000
     private static let fileName: String = "last-run-time"
 

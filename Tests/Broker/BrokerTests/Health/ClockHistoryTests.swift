@@ -70,6 +70,17 @@ struct ClockHistoryTests {
         #expect([old, stampedIn1970].map(machine.age) == [2 * hour, hour])
     }
 
+    @Test func `the correction of a slow clock spares what was stamped after its last stored reading`() throws
+    {
+        try machine.restart(after: -365 * day)
+        machine.run(ms: hour)
+        let unrecordedMs: Int64 = 300_000
+        let stamp: Int64 = machine.wall + unrecordedMs
+        try machine.restart(after: 365 * day + hour)
+        machine.run(ms: hour)
+        #expect(machine.age(of: stamp) == hour - unrecordedMs)
+    }
+
     @Test func `a clock that was ahead when the history began does not confirm a later jump`() {
         let old: Int64 = machine.wall - 31 * day
         machine.jump(by: -30 * day)
