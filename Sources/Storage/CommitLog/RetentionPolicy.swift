@@ -86,7 +86,15 @@ struct RetentionPolicy {
             return true
         }
         let newest: Int64 = newestTime(at: index)
-        let time: Int64 = history.deletionTime(for: newest, at: now).milliseconds.subtracting(extraMs)
+        var time: Int64 = history.deletionTime(for: newest, at: now).milliseconds
+        // Whichever clock stamped the records, they are at least as old as their append. Otherwise a backlog from an
+        // outage would hold up all later segments.
+        let last: Int64 = segments.endOffset(at: index).value - 1
+        if time < now.milliseconds, let appended = times.time(of: last)?.milliseconds, appended > newest {
+            let storedMs: Int64 = history.deletionTime(for: appended, at: now).milliseconds - appended
+            time = max(time, min(now.milliseconds, newest.adding(storedMs)))
+        }
+        time = time.subtracting(extraMs)
         guard time.subtracting(newest) > config.retentionMs else { return false }
         // The time index has no checksum.
         if let named = try? segments.header(at: segment.maxTimestampOffset),

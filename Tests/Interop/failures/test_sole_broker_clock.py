@@ -46,3 +46,24 @@ def test_a_start_with_a_wrong_clock_deletes_nothing_unless_the_operator_trusts_i
     server.start()
     eventually(lambda: not any(cluster.values(topic.name)[0] for topic in (dated, undated)), 30)
     eventually(lambda: cluster.committed("group", dated.name) < 0, 30)
+
+
+def test_a_backlog_from_an_outage_expires_by_the_time_since_its_append(new_cluster):
+    cluster = new_cluster(1, {"log.retention.check.interval.ms": 100})
+    server = cluster.servers[0]
+    preload_faults(cluster.directory, [server])
+    cluster.start()
+    brief, lasting = (Topic(cluster, config={"retention.ms": ms}) for ms in (2000, 300_000))
+    eventually((server.log_dirs[0] / "last-run-time").exists, 30)
+    server.stop()
+    set_fault(server, clock_seconds=DAY)
+    server.start()
+    eventually(lambda: logged(server, "WARN", "ages by running time"), 30)
+
+    buffered = batch([b"buffered"], timestamp=int(time.time() + DAY - 600) * 1000)
+    with Connection(server.address) as connection:
+        for topic in (lasting, brief):
+            eventually(lambda name=topic.name: connection.produce(name, 0, buffered) == (0, 0), 30)
+    eventually(lambda: not cluster.values(brief.name)[0], 30, what="the deletion")
+    # Only the broker's unconfirmed clock says that this record is ten minutes old.
+    assert cluster.values(lasting.name) == {0: [b"buffered"]}
