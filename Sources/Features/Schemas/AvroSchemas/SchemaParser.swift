@@ -171,9 +171,24 @@ struct SchemaParser {
                 throw path.locate("Every field of \(record.summary) needs a 'name' and a 'type'.")
             }
             try addPosition(of: name, to: &record)
-            let index = try type(declared, at: "type", in: record.name.namespace)
+            var index = try type(declared, at: "type", in: record.name.namespace)
+            if LogicalType.mentionsDecimal(item) { index = markingMisplacedDecimal(index) }
             record.fields.append(try field(name, item, type: index))
         }
+    }
+
+    /// For the type of a field that has the annotation which belongs on the type.
+    private mutating func markingMisplacedDecimal(_ index: Int) -> Int {
+        var type: AvroType = types[index]
+        switch type.kind {
+        case .union: type.children = type.children.map { markingMisplacedDecimal($0) }
+        case .bytes, .fixed: type.logicalType = type.logicalType ?? .invalidDecimal
+        default: return index
+        }
+        // All uses of plain bytes share one type.
+        if type.kind == .bytes { return add(type) }
+        types[index] = type
+        return index
     }
 
     private func field(_ name: String, _ json: JSON, type: Int) throws(InvalidSchema) -> AvroField {

@@ -38,9 +38,9 @@ private let duration: String = fixed(size: 12, ",'logicalType':'duration'")
         (array(of: "['null',\(money)]"), [2, 2, 2, 1, 0], "[{'bytes':'0.01'}]"),
         (map(of: date), [2, 2, 97, 0, 0], "{'a':'1970-01-01'}"),
         // These annotations are invalid.
-        (logical("decimal", "bytes", ",'precision':1,'scale':2"), [2, 49], "'1'"),
-        (logical("decimal", "bytes"), [2, 49], "'1'"), (logical("date", "long"), [2], "1"),
-        (fixed(size: 1, ",'logicalType':'decimal','precision':3"), [49], "'1'"),
+        (logical("decimal", "bytes", ",'precision':1,'scale':2"), [2, 49], "{'$raw':'1'}"),
+        (logical("decimal", "bytes"), [2, 49], "{'$raw':'1'}"), (logical("date", "long"), [2], "1"),
+        (fixed(size: 1, ",'logicalType':'decimal','precision':3"), [49], "{'$raw':'1'}"),
     ]
 
     @Test(arguments: exact) func textAndBytesCorrespond(type: String, payload: [UInt8], text: String) throws {
@@ -87,6 +87,21 @@ private let duration: String = fixed(size: 12, ",'logicalType':'duration'")
         let schema: AvroSchema = try parse(record(type))
         let error = #expect(throws: Violation.self) { try schema.encoded("{'f0':\(text)}") }
         #expect(error?.path == ".f0")
+    }
+
+    @Test(arguments: [
+        logical("decimal", "bytes", ",'precision':64,'scale':127"), logical("decimal", "bytes", ",'scale':2"),
+        logical("decimal", "bytes", ",'precision':'9','scale':'2'"),
+        "{'type':'bytes','connect.name':'org.apache.kafka.connect.data.Decimal'}",
+        "'bytes','logicalType':'decimal','precision':9", "['null','bytes'],'logicalType':'decimal'",
+        fixed(size: 5) + ",'logicalType':'decimal'",
+    ])
+    func anInvalidOrMisplacedDecimalTakesOnlyRawBytes(type: String) throws {
+        let schema: AvroSchema = try parse(record(type, "'bytes'"))
+        let error = #expect(throws: Violation.self) { try schema.encoded("{'f0':'12.50','f1':''}") }
+        #expect(error?.path == ".f0")
+        let payload: [UInt8] = try schema.encoded("{'f0':{'$raw':'12.50'},'f1':'a'}")
+        #expect(payload.suffix(7) == [49, 50, 46, 53, 48, 2, 97])
     }
 
     @Test func defaultsStayInAvrosOwnEncoding() throws {

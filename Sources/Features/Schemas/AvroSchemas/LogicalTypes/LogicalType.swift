@@ -1,10 +1,12 @@
 import JSONValues
 import SchemaModel
 
-/// A valid `logicalType` annotation, which gives the values of a type a form that people can read and write.
+/// A `logicalType` annotation, which gives the values of a type a form that people can read and write.
 enum LogicalType {
     case decimal(precision: Int, scale: Int)
     case bigDecimal
+    /// Meant as a decimal, but readers disagree on its value. As plain bytes, "12.50" would be another amount.
+    case invalidDecimal
     case uuid
     case duration
     case temporal(TemporalFormat)
@@ -12,8 +14,24 @@ enum LogicalType {
     /// The only member of the object that holds a value of the underlying type. No Avro name has a `$`.
     static let rawMember: String = "$raw"
 
-    /// Nil for an unknown or invalid annotation, which the specification says to ignore.
+    /// Nil for an unknown or invalid annotation, which the specification says to ignore, except that of a decimal.
     init?(_ json: JSON, on type: AvroType) {
+        if let valid = LogicalType(valid: json, on: type) {
+            self = valid
+        } else if Self.mentionsDecimal(json), type.kind == .bytes || type.kind == .fixed {
+            self = .invalidDecimal
+        } else {
+            return nil
+        }
+    }
+
+    /// - Parameter json: a type or a field.
+    static func mentionsDecimal(_ json: JSON) -> Bool {
+        json["logicalType"]?.string?.lowercased() == "decimal"
+            || json["connect.name"]?.string == "org.apache.kafka.connect.data.Decimal"
+    }
+
+    private init?(valid json: JSON, on type: AvroType) {
         switch (json["logicalType"]?.string, type.kind) {
         case ("decimal", .bytes), ("decimal", .fixed):
             let digitsMax: Double =
@@ -40,7 +58,7 @@ enum LogicalType {
     func hasShape(of value: JSON) -> Bool {
         if value.string != nil || Self.raw(in: value) != nil { return true }
         switch self {
-        case .decimal, .bigDecimal, .temporal: return value.literal != nil
+        case .decimal, .bigDecimal, .invalidDecimal, .temporal: return value.literal != nil
         case .uuid, .duration: return false
         }
     }
@@ -50,6 +68,7 @@ enum LogicalType {
         if let raw = Self.raw(in: value) { return raw }
         guard hasShape(of: value), let text = value.string ?? value.literal else { throw expectation }
         if type.kind == .bytes || type.kind == .fixed, let bytes = Self.binary(in: text) {
+            if case .invalidDecimal = self { return value }
             guard try self.text(of: bytes, budget: &budget) != nil else { throw expectation }
             return value
         }
@@ -63,6 +82,7 @@ enum LogicalType {
                 throw expectation
             }
             return .latin1(try Self.bigDecimal(number, &budget))
+        case .invalidDecimal: throw expectation
         case .uuid:
             guard let bytes = UUIDText.bytes(of: text) else { throw expectation }
             return type.kind == .string ? value : .latin1(bytes)
@@ -100,7 +120,7 @@ enum LogicalType {
             return number.text
         case .uuid: return UUIDText.text(of: bytes)
         case .duration: return DurationText.text(of: bytes)
-        case .temporal: return nil
+        case .invalidDecimal, .temporal: return nil
         }
     }
 
@@ -108,6 +128,10 @@ enum LogicalType {
         switch self {
         case .decimal, .bigDecimal:
             Violation("expected a decimal such as \"-1234.5\", without other characters")
+        case .invalidDecimal:
+            Violation(
+                "the schema's decimal is invalid; give the type itself a logicalType, a precision and a scale from 0 to "
+                    + "the precision, or write the bytes as {\"$raw\": \"...\"}")
         case .uuid: Violation("expected a UUID such as \"123e4567-e89b-12d3-a456-426614174000\"")
         case .duration: Violation("expected a duration such as \"P1M2DT3.004S\", with each part below 2^32")
         case .temporal(let format): format.expectation
