@@ -18,6 +18,8 @@ final class CopyCheck {
     private let allowsExpired: Bool
     /// Read when the first record needs it, because that takes a permission which producers may lack.
     private lazy var retention: TopicRetention? = readRetention()
+    /// The records are in a topic of this cluster that keeps them no longer than the copy does.
+    private var expiresLikeOriginal: Bool = false
 
     init(_ command: ProduceCommand) throws {
         topic = command.topic
@@ -28,13 +30,40 @@ final class CopyCheck {
         try session.refresh(topics: [topic])
     }
 
-    /// The topic of a line that `consume --format json` has printed. Such input is a copy, and is refused as a whole.
-    static func source(of line: [UInt8]) -> String? { (try? JSON.parse(line))?["topic"]?.string }
-
     /// Call it before the producer looks up the topic, which may create it.
-    func requirePartitions(for first: RecordToSend, of source: String) throws {
-        guard keepsPartitions, let partition = first.partition else { return }
+    /// - Returns: whether `consume --format json` has printed the line. Such input is a copy, and is refused as a whole.
+    func requireTarget(for first: RecordToSend, in line: [UInt8]) throws -> Bool {
+        guard let json = try? JSON.parse(line), let source = json["topic"]?.string else { return false }
         let view: ClusterView = try session.refresh(topics: [topic, source])
+        // With the target's own name, the original is in another cluster, or gone.
+        if !allowsExpired, source != topic, !view.partitions(of: source).isEmpty,
+            let original = TopicRetention(of: source, session)
+        {
+            let exists: Bool = !view.partitions(of: topic).isEmpty
+            let ageMs: Int64? = exists ? retention?.ageMs : nil
+            if original.compacts, !exists || (ageMs ?? .max) < original.ageMs {
+                let remedy: String = exists ? "give \(topic)" : "create \(topic) with the partitions,"
+                throw Failure.failed(
+                    "nothing was sent, because \(source) is compacted, and its keys would expire in the copy; \(remedy) "
+                        + "the cleanup.policy and the retention of \(source), or pass --allow-expired")
+            }
+            if let ageMs, ageMs >= original.ageMs { expiresLikeOriginal = try isRetained(json, in: source) }
+        }
+        try requirePartitions(for: first, of: source, in: view)
+        return true
+    }
+
+    /// Retention deletes whole segments, so a log has older records than its limit. An old export has even older ones.
+    private func isRetained(_ record: JSON, in source: String) throws -> Bool {
+        guard case .int(let number)? = record["partition"], case .int(let offset)? = record["offset"],
+            let place = session.view.partitions(of: source).first(where: { $0.partition == number }),
+            case .success(let start)? = try OffsetLookup(session).offsets(at: -2, [place])[place]
+        else { return false }
+        return start <= offset
+    }
+
+    private func requirePartitions(for first: RecordToSend, of source: String, in view: ClusterView) throws {
+        guard keepsPartitions, let partition = first.partition else { return }
         let name: String = Escape.shellWord(topic)
         let existing: Int = view.partitions(of: topic).count
         // The source is unknown if it is in another cluster.
@@ -63,7 +92,7 @@ final class CopyCheck {
     /// The broker would acknowledge an expired record, and delete it at its next retention check.
     func expiryProblem(of record: RecordToSend, at time: Timestamp) -> String? {
         let ageMs: Int64 = time.milliseconds - record.timestamp.milliseconds
-        guard ageMs > Self.recentMs, record.timestamp.milliseconds >= 0, !allowsExpired,
+        guard ageMs > Self.recentMs, record.timestamp.milliseconds >= 0, !allowsExpired, !expiresLikeOriginal,
             ageMs > retention?.newRecordAgeMs ?? TopicRetention.defaultAgeMs
         else { return nil }
         let subject: String = "its timestamp, \(utcText(milliseconds: record.timestamp.milliseconds)),"
@@ -73,8 +102,8 @@ final class CopyCheck {
                 + "pass --ignore timestamp or --allow-expired"
         }
         return
-            "\(subject) is older than retention.ms=\(retention.ageMs) of \(topic), so the record would be deleted "
-            + "at once; raise retention.ms, or pass --ignore timestamp"
+            "\(subject) is older than retention.ms=\(retention.ageMs) of \(topic), so the record can be deleted "
+            + "at once; raise retention.ms, or pass --allow-expired to send it as it is, or --ignore timestamp"
     }
 
     /// A topic that was just created may not be known to every broker yet.

@@ -19,8 +19,8 @@ struct ProduceCommand: ParsableCommand {
 
             With --format json, each line is an object as 'consume --format json' prints it. It needs value or \
             valueBase64, and may have key, keyBase64, headers, timestamp and partition. A record whose timestamp \
-            is beyond the topic's retention is not sent. For a copy, first create the topic with the partitions and \
-            the retention of the original.
+            is beyond the topic's retention is not sent. For a copy, first create the topic with the partitions, \
+            the cleanup.policy and the retention of the original.
 
             With --acks all, the producer is idempotent, so retries do not duplicate or reorder records. \
             Prints a summary to standard error, and exits with 1 if any record was not delivered.

@@ -19,7 +19,9 @@ struct ProduceInputOptions: ParsableArguments {
         false
     @Option(help: ArgumentHelp("Ignore this field of the JSON records. May be repeated.", valueName: "field"))
     var ignore: [Field] = []
-    @Flag(help: "Send JSON records even if retention deletes them at once because of their timestamps.")
+    @Flag(
+        help: "Send JSON records even if the topic's retention deletes them at once, or before the originals."
+    )
     var allowExpired: Bool = false
 
     func validate() throws {

@@ -13,10 +13,12 @@ extension ProduceLoop {
     /// - Parameter copy: for input in JSON.
     func run(isAcknowledged: Bool, quiet: Bool, copy: CopyCheck?) throws {
         let first: RecordToSend? = copy == nil ? nil : peek()
-        let source: String? = input.firstLine.flatMap(CopyCheck.source)
-        if let first, let source { try copy?.requirePartitions(for: first, of: source) }
+        var isCopy: Bool = false
+        if let copy, let first, let line = input.firstLine {
+            isCopy = try copy.requireTarget(for: first, in: line)
+        }
         try waitForTopic()
-        if let first, source != nil, let problem = copy?.expiryProblem(of: first, at: wallClock()) {
+        if let first, isCopy, let problem = copy?.expiryProblem(of: first, at: wallClock()) {
             throw Failure.failed("nothing was sent, because of the first record: \(problem)")
         }
         check = copy?.expiryProblem
