@@ -72,19 +72,24 @@ package struct Output {
     /// The number of bytes that were appended since the start.
     var position: Int { writtenTotal + pendingCount }
 
-    var isPipe: Bool {
+    /// Node.js and ksh use socket pairs as pipes.
+    var isPipe: Bool { fileType == S_IFIFO || fileType == S_IFSOCK }
+
+    private var fileType: mode_t {
         var status: stat = stat()
-        return fstat(descriptor, &status) == 0 && status.st_mode & S_IFMT == S_IFIFO
+        return fstat(descriptor, &status) == 0 ? status.st_mode & S_IFMT : 0
     }
 
-    /// The `position` up to which the reader of a pipe has taken the output. Notices if it has left the rest behind.
+    /// The `position` up to which the reader of a pipe has taken the output, at least. Notices if the reader is gone.
     mutating func takenPosition() -> Int {
-        var poller: pollfd = pollfd(fd: descriptor, events: 0, revents: 0)
-        let hasReader: Bool = poll(&poller, 1, 0) <= 0
+        let isSocket: Bool = fileType == S_IFSOCK
         var queued: Int32 = 0
-        guard ioctl(descriptor, UInt(FIONREAD), &queued) == 0 else { return 0 }
-        if queued > 0, !hasReader { isClosed = true }
-        // Bytes of other writers only make the result lower.
+        let isKnown: Bool = ioctl(descriptor, UInt(isSocket ? TIOCOUTQ : FIONREAD), &queued) == 0
+        var poller: pollfd = pollfd(fd: descriptor, events: 0, revents: 0)
+        if poll(&poller, 1, 0) > 0 { isClosed = true }
+        // Closing a socket empties its queue.
+        if !isKnown || isSocket && isClosed { return 0 }
+        // Bytes of other writers, and a socket's overhead, only make the result lower.
         return writtenTotal - Int(queued)
     }
 

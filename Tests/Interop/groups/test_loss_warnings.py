@@ -136,6 +136,7 @@ def test_consume_warns_if_the_reader_of_committed_records_exits(cluster, cli, to
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout.readline() == "first\n"
+            eventually(lambda: [row["committed"] for row in cli.objects("group", "lag", "piped")] == [1], 30)
             process.stdout.close()
             cli("produce", topic, stdin="second\n")
             assert process.wait(60) == 0

@@ -3,7 +3,8 @@ import ClientSessions
 import Vocabulary
 
 /// A group member's printed records that may still be in the pipe. They are lost if the pipe's reader exits, so they
-/// count as processed only once it has taken them.
+/// count as processed only once it has taken them. A reader such as `head` takes more than it uses and exits, so its
+/// last read counts only when it has read again, or has lived on for a moment.
 ///
 /// The session confirms all returned records at once, which needs an empty pipe. If the reader does not empty it
 /// within `roundMs`, printing pauses until it has, and the records that it takes meanwhile are committed explicitly.
@@ -17,13 +18,17 @@ final class PipedRecords {
 
     private static let roundMs: Int64 = 1000
     private static let pollMsMax: Int64 = 50
+    /// How long the reader must outlive its last read: with more in the pipe, with an empty pipe, and while printing
+    /// waits for a reader that has processed records before.
+    private static let survivalMs: (busy: Int64, idle: Int64, paused: Int64) = (2000, 250, 25)
 
     private var entries: [Entry] = []
-    /// Of the first entry that has not left the pipe.
+    /// Of the first entry that does not count as processed.
     private var index: Int = 0
     private var uncommitted: Checkpoints = [:]
     private var isCommitting: Bool = false
     private var takenBytes: Int = 0
+    private var processedBytes: Int = 0
     private var nextCommit: Instant = .distantFuture
     private var pausesAt: Instant = .distantFuture
     /// When the reader last took something, or had nothing to take.
@@ -51,28 +56,35 @@ final class PipedRecords {
     }
 
     /// - Parameter taken: how many bytes of the output the reader has taken in all.
-    func advance(to taken: Int, _ session: ConsumerSession) {
+    func advance(to taken: Int, hasReader: Bool, _ session: ConsumerSession) {
         if taken > takenBytes {
+            processedBytes = takenBytes
             takenBytes = taken
             movedAt = now()
             session.endWait(at: movedAt)
         }
-        guard let last = entries.last, last.end > taken else {
+        if hasReader, now().milliseconds(since: movedAt) >= requiredSurvivalMs { processedBytes = takenBytes }
+        guard let last = entries.last, last.end > processedBytes else {
             entries.removeAll(keepingCapacity: true)
             index = 0
             uncommitted = [:]
             pausesAt = .distantFuture
             return session.partitions.confirm()
         }
-        while entries[index].end <= taken {
+        while entries[index].end <= processedBytes {
             let entry: Entry = entries[index]
             index += 1
-            if entries[index].end > taken || entries[index].place != entry.place {
+            if entries[index].end > processedBytes || entries[index].place != entry.place {
                 uncommitted[entry.place] = entry.checkpoint
             }
         }
         if index > entries.count / 2 { entries.removeFirst(exchange(&index, with: 0)) }
         if now() >= nextCommit, !isCommitting { commitTaken(session) }
+    }
+
+    private var requiredSurvivalMs: Int64 {
+        if let last = entries.last, last.end > takenBytes { return Self.survivalMs.busy }
+        return pausesPrinting && processedBytes > 0 ? Self.survivalMs.paused : Self.survivalMs.idle
     }
 
     /// A failed commit only repeats records. The session reports an unavailable coordinator.

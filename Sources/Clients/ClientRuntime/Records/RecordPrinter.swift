@@ -81,7 +81,10 @@ package final class RecordPrinter {
         if output.pendingCount == 0 { PendingWarnings.write() }
         // Output that moves shows that the application is not stuck.
         if output.writeWithoutWaiting() { session.endWait(at: now()) }
-        piped?.advance(to: output.takenPosition(), session)
+        if let piped {
+            let taken: Int = output.takenPosition()
+            piped.advance(to: taken, hasReader: !output.isClosed, session)
+        }
         isBlocked = output.pendingCount > 0 && !output.isClosed
         if isBlocked || output.isClosed { return false }
         if piped == nil { session.partitions.confirm() }

@@ -57,7 +57,7 @@ final class Consumption {
         try handleReports()
         if printer.unreadCount > 0 {
             complain(
-                "warning: the reader of standard output has not taken \(count(printer.unreadCount, "record")); group \(group) will read them again"
+                "warning: the reader of standard output may not have processed \(count(printer.unreadCount, "record")); group \(group) will read them again"
             )
         }
         if printer.output.isClosed, printer.printed > printer.unreadCount, options.group != nil {
