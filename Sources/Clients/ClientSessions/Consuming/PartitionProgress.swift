@@ -195,8 +195,9 @@ final class PartitionProgress {
 
     /// Nil if there is nothing new to commit.
     func checkpoint(includesUnprocessed: Bool, includesStart: Bool) -> Checkpoint? {
+        // A position can also leave the group's offset because the records there were deleted.
         guard lookup == nil, let position = includesUnprocessed ? position : processed,
-            hasAdvanced || includesStart
+            hasAdvanced || includesStart || (committed ?? position.offset) != position.offset
         else { return nil }
         var checkpoint = Checkpoint(position, serial: position == next ? serial : heldSerial)
         if isSought, !includesUnprocessed {
