@@ -53,6 +53,7 @@ package struct TopicBacklogs {
         session.outageTimeoutMs = Self.timeoutMs
         defer { session.outageTimeoutMs = nil }
         isComplete = readPositions(in: existing, session)
+        addUncommittedPartitions(view)
         addDeadLetters(in: existing, session)
         let lookup = OffsetLookup(session)
         let wanted = places
@@ -87,6 +88,18 @@ package struct TopicBacklogs {
             }
         }
         return found
+    }
+
+    /// A group that reads a topic has all records before it in the partitions where it has not committed yet.
+    private mutating func addUncommittedPartitions(_ view: ClusterView) {
+        for (name, group) in groups
+        where !group.isQueue && !name.text.hasSuffix(RedrivePosition.group(of: "")) {
+            let committed: Set<TopicPartition> = Set(group.positions.map(\.place))
+            let all: [TopicPartition] = Set(committed.map(\.topic)).sorted().flatMap(view.partitions(of:))
+            groups[name]?.positions += all.filter { !committed.contains($0) }.map {
+                Position(place: $0, offset: 0)
+            }
+        }
     }
 
     /// A dead letter may be its task's only copy, and has no reader until the first redrive.
