@@ -35,17 +35,27 @@ package struct RetentionPreview {
     private static let names: [(topic: String, broker: String?)] = [
         ("cleanup.policy", "log.cleanup.policy"), ("retention.ms", "log.retention.ms"),
         ("retention.bytes", "log.retention.bytes"), ("share.retention.max.ms", nil),
-        ("remote.storage.enable", nil),
+        (tiering, nil), ("remote.log.delete.on.disable", nil),
     ]
+    private static let tiering: String = "remote.storage.enable"
     private static let topicsPerRequest: Int = 500
 
     /// Those whose retention changes, of the topics whose configs the user may read.
     package private(set) var topics: [Topic] = []
-    /// A removed value gives way to a default, which the user has not named and may not know.
-    package let removesValue: Bool
     /// The changes only name limits for one topic, so deleting its older records is their purpose.
     package let setsOnlyLimits: Bool
+    private let changes: Changes
     private let connection: any AdminConnection
+
+    /// A default replaces a removed value, or a new policy puts a limit into effect. The user may know neither.
+    package var appliesUnnamedValue: Bool {
+        func sets(_ name: String) -> Bool { changes.contains { $0.name == name } }
+        return changes.contains { $0.value == nil }
+            || topics.contains {
+                $0.after.ageMs < $0.before.ageMs && !sets("retention.ms")
+                    || $0.after.bytes < $0.before.bytes && !sets("retention.bytes")
+            }
+    }
 
     package static func isNeeded(for changes: Changes, at level: Level) -> Bool {
         !relevant(changes, at: level).isEmpty
@@ -58,7 +68,8 @@ package struct RetentionPreview {
     {
         let changes: Changes = Self.relevant(changes, at: level)
         self.connection = connection
-        removesValue = changes.contains { $0.value == nil }
+        self.changes = changes
+        let removesValue: Bool = changes.contains { $0.value == nil }
         setsOnlyLimits = level == .topic && !removesValue && !changes.contains { $0.name == "cleanup.policy" }
         if changes.isEmpty { return }
         let route: AdminRoute = if case .broker(let id) = level { .broker(id) } else { .controller }
@@ -76,8 +87,9 @@ package struct RetentionPreview {
                     if let value {
                         if source >= level.source { after.set(name, to: value) }
                     } else if source == level.source {
-                        after.set(
-                            name, to: config?.synonyms.first { $0.source > source }?.value ?? defaults[name])
+                        let inherited: String? = config?.synonyms.first { $0.source > source }?.value
+                        // A default backup does not take over the records of a tiered topic.
+                        after.set(name, to: name == Self.tiering ? nil : inherited ?? defaults[name])
                     }
                 }
                 if after != before {
@@ -102,6 +114,13 @@ package struct RetentionPreview {
             expired.merge(try contents.firstOffsets(of: places, since: now.milliseconds - ageMs)) { $1 }
         }
         var losses: [String] = []
+        let removesTiering: Bool = changes.contains { $0.name == Self.tiering && $0.value == nil }
+        for topic in topics where removesTiering && topic.after.deletesRemoteOnDisable {
+            guard topic.before.isTiered, !topic.after.isTiered, !topic.before.compacts else { continue }
+            losses.append(
+                "removing \(Self.tiering) deletes the records of \(topic.name) that are only in remote storage"
+            )
+        }
         for topic in stricter {
             let name: String = topic.name
             let places: [TopicPartition] = partitions(name)

@@ -15,6 +15,8 @@ package struct TopicRetention: Equatable {
 
     package var compacts: Bool { text("cleanup.policy").split(separator: ",").contains("compact") }
     package var isTiered: Bool { text("remote.storage.enable").lowercased() == "true" }
+    /// Without it, the broker turns tiering off only if that loses nothing.
+    package var deletesRemoteOnDisable: Bool { text("remote.log.delete.on.disable").lowercased() == "true" }
     package var bytes: Int64 { limit("retention.bytes") }
     package var ageMs: Int64 { limit("retention.ms") }
     /// For a share group's unfinished tasks.

@@ -240,6 +240,13 @@ def test_tiering_does_not_end_while_a_follower_has_a_gap(start):
     eventually(lambda: "only the bucket has offset 10" in cluster.tool("cluster", "status", code=None), 30)
 
 
+def test_a_removal_that_deletes_the_remote_records_needs_confirmation(start):
+    cluster = fill(start(), TIERED | {"remote.log.delete.on.disable": "true"}, LARGE[:1])
+    removal = ("topic", "alter", "t", "--delete-config", "remote.storage.enable")
+    assert "only in remote storage" in cluster.tool(*removal, code=1)
+    cluster.tool(*removal, "--yes")
+
+
 def test_a_default_cannot_turn_on_compaction_for_a_tiered_topic(start):
     cluster, change = fill(start(), TIERED, LARGE[:1]), ("config", "set", "--cluster", "log.cleanup.policy=compact")
     assert "the tiered topic t" in cluster.tool(*change, code=1)

@@ -39,9 +39,11 @@ package struct RetentionChange {
             warnings = try preview.losses(at: wallClock(), partitions: view.partitions(of:))
         }
         warnings += try unreadRecords(in: preview.topics)
-        needsConsent = preview.removesValue && !warnings.isEmpty
+        needsConsent = preview.appliesUnnamedValue && !warnings.isEmpty
         for topic in preview.topics
-        where topic.before.isTiered && !topic.after.isTiered && !topic.before.compacts {
+        where topic.before.isTiered && !topic.after.isTiered && !topic.before.compacts
+            && topic.after.deletesRemoteOnDisable
+        {
             guard changes.contains(where: { $0.name == "remote.storage.enable" && $0.value != nil }) else {
                 break
             }
@@ -51,7 +53,7 @@ package struct RetentionChange {
     }
 
     /// Prints the warnings, and asks a person who has typed the command. A script gets the values that it names, but
-    /// needs `--yes` to lose records to a default.
+    /// needs `--yes` to lose records to any other.
     /// - Parameter isConfirmed: by `--yes`, or because the command is a dry run.
     package func confirm(isConfirmed: Bool) throws {
         for warning in warnings.prefix(Self.warningsMax) { complain("warning: \(warning)") }
@@ -64,7 +66,7 @@ package struct RetentionChange {
         }
         guard needsConsent else { return }
         throw Failure.failed(
-            "nothing was changed, because the default that would apply deletes records; set a value instead, or pass --yes"
+            "nothing was changed, because a value that the command does not set would delete records; set it, or pass --yes"
         )
     }
 

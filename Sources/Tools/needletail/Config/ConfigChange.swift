@@ -120,6 +120,7 @@ struct ConfigChangeOptions: ParsableArguments {
         }
         let session = try ConfigSession(connection)
         try refuseUnknown(changes.filter { $0.value == nil }.map(\.name), target, session)
+        if !yes, !dryRun { try session.refuseUncheckedRemovals(target, changes) }
         try session.retentionChange(target, changes)?.confirm(isConfirmed: yes || dryRun)
         try session.alter(target, changes, validatesOnly: dryRun)
         session.warnOfMinimumISR(

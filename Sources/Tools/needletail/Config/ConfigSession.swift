@@ -73,6 +73,22 @@ struct ConfigSession {
         }
     }
 
+    /// Through a controller, nothing shows which records a default would delete.
+    func refuseUncheckedRemovals(_ target: ConfigTarget, _ changes: RetentionPreview.Changes) throws {
+        let level: RetentionPreview.Level
+        switch target {
+        case .topic: level = .topic
+        case .cluster, .broker: level = .cluster
+        case .group, .loggers: return
+        }
+        guard session.usesControllers,
+            RetentionPreview.isNeeded(for: changes.filter { $0.value == nil }, at: level)
+        else { return }
+        throw Failure.failed(
+            "nothing was changed, because a controller cannot tell whether the default deletes records; use --bootstrap, or pass --yes"
+        )
+    }
+
     func warnOfMinimumISR(in pairs: [ConfigPair], _ target: ConfigTarget) {
         guard case .topic(let name) = target, !session.usesControllers else { return }
         ConfigAdvice.warnOfMinimumISR(in: pairs, of: name, session)
