@@ -74,6 +74,17 @@ package struct NodeIdentity: Sendable {
         return identity
     }
 
+    /// Refuses to make a node of an existing cluster an initial voter, which would start a second one with the same id.
+    package static func checkFounding(_ member: StorageFormat.Member) throws(SettingsProblems) {
+        guard let identity = NodeIdentity(member.settings), identity.has(.authority),
+            try !member.isFormatted()
+        else { return }
+        let message: String =
+            "\(identity.directory) belongs to a node of an existing cluster, and the log directories are empty. "
+            + "Mount their volume, or run 'needletail cluster join' again"
+        throw SettingsProblems(problems: [SettingsProblem(place: member.file, message: message)])
+    }
+
     // MARK: - Files
 
     func path(_ file: File) -> String { file.path(in: directory) }

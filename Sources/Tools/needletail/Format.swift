@@ -5,6 +5,7 @@ import CommandSupport
 import Glibc
 import Metadata
 import MetadataLog
+import NodeSetup
 import Server
 import Vocabulary
 
@@ -126,6 +127,7 @@ struct Format: ParsableCommand {
         }
         do throws(SettingsProblems) {
             if !problems.isEmpty { throw SettingsProblems(problems: problems) }
+            for member in members where !noInitialVoters { try NodeIdentity.checkFounding(member) }
             for line in try format.run(members, using: &generator) { writeLine(line, to: STDOUT_FILENO) }
         } catch {
             for problem in error.problems { writeLine("needletail: \(problem)", to: STDERR_FILENO) }

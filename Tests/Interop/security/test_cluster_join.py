@@ -365,6 +365,7 @@ def test_the_commands_keep_data_and_edited_files(first, machine):
     shutil.rmtree(first.node / "data")
     assert "the data is missing" in first.tool(*first.init_command(), code=1)
     assert "log directories are empty" in first.tool("start", first.config, code=1)
+    assert "node of an existing cluster" in first.tool("format", first.config, code=1)
 
 
 @pytest.mark.skipif(not shutil.which("faketime"), reason="needs faketime")
