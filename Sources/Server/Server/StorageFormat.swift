@@ -50,7 +50,9 @@ package struct StorageFormat {
         _ members: [Member], using generator: inout some RandomNumberGenerator
     ) throws(SettingsProblems) -> [String] {
         var format = self
-        let knowsClusterID = clusterID != nil || members.contains { $0.settings.clusterID != nil }
+        let knowsClusterID =
+            clusterID != nil || members.contains { $0.settings.clusterID != nil }
+            || ignoresFormatted && members.allSatisfy { (try? $0.isFormatted()) == true }
         if voters == .members, knowsClusterID, FormatCheck.isPartOfCluster(members) { format.voters = .configured }
         return try format.format(members, using: &generator)
     }

@@ -52,6 +52,15 @@ def test_the_directory_id_of_a_static_voter_never_changes(tmp_path):
     assert volumes.directory_id(server) == "dgkhffU1ijuzLQM2Z54jSw"
 
 
+def test_an_added_directory_takes_the_cluster_id_of_the_first(tmp_path):
+    server, cluster_id, added = Cluster(tmp_path).servers[0], random_id(), tmp_path / "added"
+    assert format_alone(server, "--cluster-id", cluster_id).returncode == 0
+    directories = f"log.dirs={server.log_dirs[0]},{added}"
+    done = format_alone(server, "--ignore-formatted", "--override", directories)
+    assert done.returncode == 0, done.stderr
+    assert cluster_id in (added / "meta.properties").read_text()
+
+
 def test_a_node_outside_the_voters_gets_a_directory_id_of_its_own(tmp_path):
     cluster_id, ids = random_id(), set()
     server = Cluster(tmp_path).servers[0]
