@@ -2,6 +2,7 @@
 
 import json
 import shlex
+import socket
 import subprocess
 import threading
 from contextlib import closing
@@ -13,6 +14,7 @@ from Support.clients.commands import Commands, typed
 from Support.clients.librdkafka import Producer
 from Support.clients.share_workers import now_ms
 from Support.cluster import Cluster
+from Support.servers.split_cluster import SplitCluster
 
 DAY_MS = 86_400_000
 PROPERTIES = {
@@ -46,6 +48,10 @@ def own_configs(cli, topic):
     return described["configs"]
 
 
+def committed(cli, group):
+    return [row["committed"] for row in cli.objects("group", "lag", group)]
+
+
 def member(bootstrap, topic, *options):
     command = [binary(), "consume", topic, "--group", topic, "-b", bootstrap, *options]
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0)
@@ -60,9 +66,50 @@ def test_a_group_continues_after_the_last_record_that_left_the_pipe(bootstrap, c
         remaining = taken * len(lines[0]) + 3
         while remaining:
             remaining -= len(process.stdout.read(remaining))
+        if taken:
+            eventually(lambda: committed(cli, topic) == [taken], 30)
         process.stdout.close()
         assert process.wait(60) == 0 and b"will read them again" in process.stderr.read()
     assert cli("consume", topic, "--group", topic).stdout == "".join(lines[taken:])
+
+
+@pytest.mark.parametrize("reader", ["head -n 1", '"$0" produce "$1-copy" -f json -b "$2"'], ids=["head", "refusal"])
+def test_a_reader_that_exits_after_its_first_read_skips_nothing(bootstrap, cli, topic, reader):
+    cli("topic", "create", topic, "-p", 2)
+    cli("produce", topic, stdin="v\n" * 20 if reader.startswith("head") else "v\n" * 2000)
+    line = f'"$0" consume "$1" -g "$1" -f json -b "$2" | {reader}'
+    done = subprocess.run(["sh", "-c", line, binary(), topic, bootstrap], capture_output=True, timeout=60, check=False)
+    assert b"will read them again" in done.stderr
+    assert cli("consume", topic, "--group", topic).stdout == cli("consume", topic).stdout
+
+
+def test_a_socket_counts_as_a_pipe(bootstrap, cli, topic):
+    cli("produce", topic, stdin="a\nb\n")
+    for is_read in False, True:
+        reader, writer = socket.socketpair()
+        command = [binary(), "consume", topic, "--group", topic, "-b", bootstrap]
+        with subprocess.Popen(command, stdout=writer) as process, reader:
+            writer.close()
+            assert reader.recv(1, socket.MSG_PEEK) == b"a"
+            if is_read:
+                assert reader.recv(100, socket.MSG_WAITALL) == b"a\nb\n"
+        assert process.returncode == 0
+    assert cli("consume", topic, "--group", topic).stdout == ""
+
+
+def test_a_group_reports_deleted_records_once_also_in_an_empty_partition(cli, topic):
+    cli("produce", topic, stdin="a\nb\nc\n")
+    cli("consume", topic, "--group", topic, "--count", 1)
+    cli("topic", "trim", topic, "--before", "end", "--yes")
+    cli("consume", topic, "--group", topic, code=1)
+    assert cli("consume", topic, "--group", topic).stderr == ""
+
+
+def test_unread_records_include_partitions_without_a_commit(cli, topic):
+    cli("topic", "create", topic, "-p", 3)
+    cli.write(topic, *({"value": "v", "partition": number % 3} for number in range(30)))
+    cli("consume", topic, "--group", topic, "--count", 5)
+    assert "up to 25 records" in cli("topic", "trim", topic, "--before", "end", "--dry-run").stderr
 
 
 def test_a_slow_readers_progress_is_committed_while_the_pipe_has_records(bootstrap, cli, topic):
@@ -70,7 +117,7 @@ def test_a_slow_readers_progress_is_committed_while_the_pipe_has_records(bootstr
     with member(bootstrap, topic) as process:
         try:
             assert process.stdout.read(4) == b"a\nb\n"
-            eventually(lambda: [row["committed"] for row in cli.objects("group", "lag", topic)] == [2], 30)
+            eventually(lambda: committed(cli, topic) == [2], 30)
             assert process.poll() is None
             assert process.stdout.read() == b"c\n" and process.wait(60) == 0
         finally:
@@ -143,6 +190,30 @@ def test_records_that_retention_would_delete_at_once_are_not_sent(cli, topic):
     cli("produce", f"{topic}-stamped", "--format", "json", stdin=export)
 
 
+def test_a_copy_takes_the_expired_records_that_the_original_still_has(cli, topic):
+    load = ("produce", f"{topic}-copy", "--format", "json")
+    cli("topic", "create", f"{topic}-copy")
+    write_aged(cli, topic, 21, 0)
+    export = cli("consume", topic, "--format", "json").stdout
+    cli(*load, stdin=export)
+    assert [record["key"] for record in cli.records(f"{topic}-copy")] == ["21", "0"]
+    cli("topic", "trim", topic, "--before", "end", "--yes")
+    assert "--allow-expired" in cli(*load, stdin=export, code=1).stderr
+
+
+def test_a_copy_of_a_compacted_topic_does_not_expire(cli, topic):
+    copy = f"{topic}-copy"
+    cli("topic", "create", topic, "-c", "cleanup.policy=compact")
+    write_aged(cli, topic, 0)
+    export, load = cli("consume", topic, "--format", "json").stdout, ("produce", copy, "--format", "json")
+    assert f"create {copy} with" in cli(*load, "--ignore", "partition", stdin=export, code=1).stderr
+    cli("topic", "create", copy)
+    assert "its keys would expire" in cli(*load, stdin=export, code=1).stderr and cli.records(copy) == []
+    cli(*load, "--allow-expired", stdin=export)
+    cli("topic", "alter", copy, "-c", "cleanup.policy=compact")
+    cli(*load, stdin=export)
+
+
 def test_a_compacted_topic_with_records_grows_only_when_confirmed(cli, topic):
     cli("topic", "create", topic, "-c", "cleanup.policy=compact")
     cli("topic", "alter", topic, "--partitions", 2)
@@ -170,6 +241,17 @@ def test_a_default_that_deletes_records_applies_only_when_confirmed(cli, topic, 
     assert own_configs(cli, topic) == {}
 
 
+def test_a_removal_through_a_controller_needs_confirmation(tmp_path):
+    with closing(SplitCluster(tmp_path, controllers=1, brokers=1, properties={})) as cluster:
+        cli = Commands(cluster.start().brokers[0].bootstrap)
+        cli("topic", "create", "t", "-c", "retention.ms=-1")
+        unset = ("config", "unset", "--topic", "t", "retention.ms")
+        assert "pass --yes" in cluster.controller_tool(*unset, code=1)
+        assert own_configs(cli, "t") == {"retention.ms": "-1"}
+        cluster.controller_tool(*unset, "--yes")
+        eventually(lambda: own_configs(cli, "t") == {}, 30)
+
+
 def test_a_default_that_deletes_nothing_needs_no_confirmation(cli, topic):
     cli("topic", "create", topic, "-c", "retention.ms=-1")
     write_aged(cli, topic, 10)
@@ -182,6 +264,7 @@ def test_adding_delete_to_a_compacted_topic_asks_first(bootstrap, cli, topic):
     line = f"{shlex.quote(str(binary()))} topic alter {topic} -c cleanup.policy=compact,delete -b {bootstrap}"
     code, shown = typed(line, "n")
     assert code == 1 and "deletes up to 2 of the records" in shown
+    assert "pass --yes" in cli("topic", "alter", topic, "-c", "cleanup.policy=compact,delete", code=1).stderr
     assert own_configs(cli, topic) == {"cleanup.policy": "compact"}
     code, shown = typed(f"{line} -c retention.ms=-1", "n")
     assert code == 0 and "warning" not in shown
