@@ -55,7 +55,17 @@ package enum TieringConfig: ConfigRules {
     ) throws(MetadataError) -> [MetadataRecord] {
         let isDefault: Bool = configs.image.isBackedUpByDefault(topic)
         // Its local retention has no effect, and its leaders follow a change of its policy.
-        if isDefault, TopicPolicy.allowsDefaultBackup(config: { new[$0] }) { return [] }
+        if isDefault, TopicPolicy.allowsDefaultBackup(config: { new[$0] }) {
+            if let state = configs.image.topic(named: topic), !configs.topicSettings(topic).cleanupCompact,
+                configs.topicDefaults().overridden(by: new).cleanupCompact
+            {
+                for index in 0..<state.partitionCount {
+                    let key: TopicIDPartition = TopicIDPartition(topic: state.id, partition: index)
+                    try requireCompleteReplicas(of: key, named: topic, in: configs.image)
+                }
+            }
+            return []
+        }
         if isOn(new[enable]), !isOn(old[enable]) { try requireRemoteStorage(configs) }
         let keys =
             configs.image.topic(named: topic).map { topic in
@@ -131,6 +141,19 @@ package enum TieringConfig: ConfigRules {
             + reuploading.map { .remote(.reupload($0, nil)) }
     }
 
+    /// Compaction makes a default backup begin again, which drops the records that a follower has yet to download.
+    private static func requireCompleteReplicas(
+        of key: TopicIDPartition, named topic: String, in image: ClusterImage
+    ) throws(MetadataError) {
+        guard image.remote[key]?.manifest?.isBackup == false,
+            isRestored(key, in: image) || hadUncleanElection(key, in: image)
+        else { return }
+        throw MetadataError(
+            .invalidConfig,
+            "Compaction cannot be turned on for \(topic): after a restore or an unclean election, some records may be only in the bucket. Run 'needletail topic disable-tiering \(topic)', change the policy, and then delete the topic's config \(enable)."
+        )
+    }
+
     /// The replicas of a topic that evicts nothing lack uploaded records only after a restore or an unclean election.
     private static func isRestored(_ key: TopicIDPartition, in image: ClusterImage) -> Bool {
         image.remote[key].map { $0.restoredEnd > $0.start } ?? false
@@ -167,11 +190,14 @@ package enum TieringConfig: ConfigRules {
     {
         for key in new.image.remote.uploadedPartitions + new.image.remote.reuploadingPartitions {
             guard let name = new.image.topic(key.topic)?.name,
-                !new.image.remote.isBackedUpByDefault(key.topic),
                 case let compacts = new.topicSettings(name).cleanupCompact,
                 compacts != old.topicSettings(name).cleanupCompact,
                 compacts != new.image.remote[key]?.manifest?.isBackup
             else { continue }
+            if new.image.remote.isBackedUpByDefault(key.topic) {
+                if compacts { try requireCompleteReplicas(of: key, named: name, in: new.image) }
+                continue
+            }
             throw MetadataError(
                 .invalidConfig,
                 "This would turn compaction on or off for the tiered topic \(name). Set cleanup.policy on that topic first."

@@ -99,16 +99,22 @@ struct DefaultBackupTests {
     }
 
     @Test(arguments: [false, true])
-    func `compaction can be turned on and off, also while only the bucket has the records`(restores: Bool)
-        throws
-    {
+    func `compaction can be turned on and off, once the replicas have all records`(restores: Bool) throws {
         var site = try ScriptedCluster(backsUpByDefault: true)
         let values: [String] = numbered(30, size: 1000).map { "key." + $0 }
         try site.create("t", [[1]], small)
         try site.write("t", ["kept"] + values)
         try site.awaitPoint()
-        if restores { site = try site.restoreElsewhere() }
-        try site.configure("t", ["cleanup.policy": "compact", "max.compaction.lag.ms": "500"])
+        if restores {
+            site = try site.restoreElsewhere()
+            for topic: String? in ["t", nil] {
+                let name: String = topic == nil ? "log.cleanup.policy" : "cleanup.policy"
+                let refusal: String = try site.refusal { try site.configure(topic, [name: "compact"]) }
+                #expect(refusal.contains("disable-tiering t"))
+            }
+            try site.disableTiering(of: "t")
+        }
+        try site.configure("t", ["cleanup.policy": "compact", "max.compaction.lag.ms": "500", enable: nil])
         try site.wait("the log is compacted") { try site.values("t") == ["kept", values[29]] }
         try site.awaitPoint()
         #expect(isCompactedBackup("t", site) == true)

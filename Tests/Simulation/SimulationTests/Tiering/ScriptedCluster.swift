@@ -202,7 +202,8 @@ final class ScriptedCluster {
         -> ScriptedCluster
     {
         for node in cluster.nodes { crash(node.number) }
-        let restored = try ScriptedCluster(properties, after: self)
+        let restored = try ScriptedCluster(
+            properties, backsUpByDefault: cluster.store?.options.backsUpByDefault == true, after: self)
         let request = RestoreClusterRequest(url: url, timestamp: time ?? -1)
         let response = try restored.command { try $0.call(request, to: .any) }
         try ClientError.check(response.errorCode, response.errorMessage)
