@@ -28,6 +28,17 @@ extension TieringFeature {
                     "Set remote.storage.url, without remote.log.storage.system.enable=false, or turn tiering off for those topics."
             )
         }
+        // A writer with a store begins the first point as soon as it runs.
+        if loop.configs.hasRemoteStorage, counters.restorePointAgeMs > 10_000,
+            image.remote.schedule.newest == nil, image.remote.schedule.attempt == nil,
+            image.remote.schedule.restoring == nil, let writer = image.restorePointWriter,
+            writer != loop.nodeID
+        {
+            add(
+                "no_object_store",
+                "Nothing is backed up: broker \(writer) should write the restore points, and has begun none.",
+                remedy: "Set remote.storage.url in the file of every node, and restart those that lacked it.")
+        }
         if let error = counters.storeError {
             let message = "\(broker) cannot use its object store: \(error)."
             if error.reason == .notFound {
