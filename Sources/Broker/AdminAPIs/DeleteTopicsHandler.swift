@@ -1,4 +1,6 @@
 import BrokerRuntime
+import Configuration
+import CoreProperties
 import Messages
 import Metadata
 import Replicas
@@ -8,6 +10,10 @@ import Vocabulary
 /// DeleteTopics (20), by name or, from version 6, by id. Source: KIP-4, KIP-516.
 struct DeleteTopicsHandler: AnyBrokerHandler {
     typealias Request = DeleteTopicsRequest
+
+    /// The part of a request's timeout that is left for the deletion, after the wait for a restore point.
+    private static let deletionMs: Int32 = 5000
+    private static let backupWaitMsMax: Int32 = 20_000
 
     let loop: ControlEnvironment
     let controller: ControllerClient
@@ -57,6 +63,72 @@ struct DeleteTopicsHandler: AnyBrokerHandler {
         }
         response.throttleTimeMs = quota.throttleMs
         if references.isEmpty, !mayDeleteAll { return reply.send(response) }
+        backUp(references, request, reply.context) { [response, quota] ready, refused in
+            var response: Response = response
+            response.responses += refused
+            delete(ready, request, reply, response: response, quota: quota)
+        }
+    }
+
+    /// Lets the backup catch up, so that `topic restore` can undo the deletion.
+    private func backUp(
+        _ references: [TopicReference], _ request: Request, _ context: RequestContext,
+        then next: @escaping (_ ready: [TopicReference], _ refused: [Response.DeletableTopicResult]) -> Void
+    ) {
+        let policy: BackupBeforeDeletion = BackupBeforeDeletion(clientID: context.clientID)
+        guard policy != .skipped, request.timeoutMs > Self.deletionMs, let tier = loop.remoteTier else {
+            return next(references, [])
+        }
+        let configs: EffectiveConfigs = loop.effectiveConfigs
+        let topics: [TopicState?] = references.map { topic(for: $0) }
+        let names: [String] = topics.compactMap { $0?.name }.filter {
+            configs[TopicProperties.deletionProtection, of: .topic($0)] != true
+        }
+        let waitMs: Int32 = min(request.timeoutMs - Self.deletionMs, Self.backupWaitMsMax)
+        tier.backUp(names, until: context.deadline(afterMs: waitMs)) { failures in
+            var ready: [TopicReference] = []
+            var refused: [Response.DeletableTopicResult] = []
+            for (reference, before) in zip(references, topics) {
+                if let current = topic(for: reference), current.id != before?.id {
+                    // It was created during the wait, so the request did not mean it.
+                    refused.append(Self.result(current.name, .zero, MetadataError(.unknownTopicOrPartition)))
+                } else if let before, let reason = failures[before.name] {
+                    if policy == .required {
+                        refused.append(Self.result(before.name, before.id, Self.backupError(reason)))
+                        continue
+                    }
+                    loop.log(
+                        .warning, "Deleting a topic whose newest records may not be backed up.",
+                        [("topic", before.name), ("reason", reason)])
+                    ready.append(reference)
+                } else {
+                    ready.append(reference)
+                }
+            }
+            next(ready, refused)
+        }
+    }
+
+    private static func backupError(_ reason: String) -> MetadataError {
+        MetadataError(
+            .policyViolation,
+            "The topic was not deleted, because its newest records could not be backed up: \(reason). Try again, or give them up with 'needletail topic delete --skip-backup'."
+        )
+    }
+
+    private func topic(for reference: TopicReference) -> TopicState? {
+        switch reference {
+        case .name(let name): loop.image.topic(named: name)
+        case .id(let id): loop.image.topic(id)
+        }
+    }
+
+    private func delete(
+        _ references: [TopicReference], _ request: Request, _ reply: Reply<Response>, response: Response,
+        quota: MutationQuota
+    ) {
+        var response: Response = response
+        var quota: MutationQuota = quota
         controller.submit(
             .deleteTopics(references), deadline: reply.context.deadline(afterMs: request.timeoutMs)
         ) { outcome in

@@ -18,6 +18,9 @@ package protocol RemoteTier: AnyObject {
     func beginDeletion(in partition: Partition, before start: Offset) -> Bool
     /// - Returns: whether a DeleteRecords must still wait. Nil if it need not wait at all.
     func holdDeletion(in partition: Partition, until deadline: Instant) -> (() -> Bool)?
+    /// Waits for a restore point with all that is committed now, if any of these topics could be restored from it.
+    /// - Parameter completion: receives the topics that are not in such a point, with the reasons.
+    func backUp(_ topics: [String], until deadline: Instant, completion: @escaping ([String: String]) -> Void)
     /// Whether the local segments are known to be intact, so that the remote copy can be given up.
     func hasCheckedSegments(of partition: Partition) -> Bool
     /// - Parameter completion: receives no bytes if the batch cannot be read.

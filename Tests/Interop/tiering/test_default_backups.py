@@ -1,5 +1,7 @@
 """A cluster whose files name a bucket, and say nothing else about backups."""
 
+import shutil
+
 import pytest
 from confluent_kafka.admin import ConfigResource, ConfigSource
 
@@ -9,6 +11,7 @@ from Support.clients.share_workers import drain, share_consumer
 from Support.features.tiering import bucket_properties, numbered, wait_collection, wait_restore_point
 
 VALUES = numbered(100)
+RARE_POINTS = {"remote.storage.upload.interval.ms": 3_600_000, "remote.log.manager.task.interval.ms": 30_000}
 
 
 @pytest.fixture
@@ -50,6 +53,47 @@ def test_a_deleted_topic_outlasts_later_points_and_its_copy_is_backed_up(new_clu
     cluster.tool("topic", "restore", "orders")
     assert cluster.values("orders") == {0: VALUES}
     assert "do not cover" not in cluster.tool("cluster", "status")
+
+
+@pytest.mark.parametrize("client", ["command", "librdkafka"])
+def test_a_deletion_first_backs_up_the_records_since_the_last_point(new_cluster, url, client):
+    cluster = new_cluster(2, bucket_properties(url) | RARE_POINTS).start()
+    eventually(lambda: "no restore points" not in cluster.tool("cluster", "restore", "--list", code=None), 30)
+    cluster.create("orders", [[1], [2]])
+    written = {0: VALUES, 1: VALUES[:7]}
+    cluster.write("orders", written)
+    if client == "command":
+        cluster.tool("topic", "delete", "orders")
+    else:
+        admin = AdminClient(cluster.client_config())
+        admin.delete_topics(["orders"])["orders"].result(60)
+        cluster.wait_applied()
+    cluster.tool("topic", "restore", "orders")
+    assert cluster.values("orders") == written
+
+
+def test_without_its_bucket_a_topic_is_deleted_only_on_request(new_cluster, url, tmp_path):
+    cluster = new_cluster(1, bucket_properties(url)).start()
+    for name in "orders", "payments":
+        fill(cluster, name)
+    wait_restore_point(cluster)
+    cluster.stop()
+    shutil.rmtree(tmp_path / "bucket")
+    cluster.start()
+    assert "--skip-backup" in cluster.tool("topic", "delete", "orders", code=1)
+    assert cluster.values("orders") == {0: VALUES}
+    cluster.tool("topic", "delete", "orders", "--skip-backup")
+    admin = AdminClient(cluster.client_config())
+    admin.delete_topics(["payments"])["payments"].result(60)
+    assert not {"orders", "payments"} & set(cluster.topics())
+
+
+def test_status_names_a_writer_of_restore_points_that_has_no_bucket(new_cluster, url):
+    cluster = new_cluster(2)
+    cluster.servers[1].properties.update(bucket_properties(url))
+    cluster.start()
+    eventually(lambda: "broker 1 should write" in cluster.tool("cluster", "status", code=None), 40, every=1)
+    assert "remote.storage.url" in cluster.tool("cluster", "status", code=1)
 
 
 def test_an_opt_out_after_a_crash_needs_no_other_config(new_cluster, url):

@@ -208,7 +208,7 @@ def test_a_list_and_a_search_read_only_the_points_that_they_need(start, bucket):
         cluster.create(topic, [[1]] * PARTITIONS, BACKED_UP)
     write_round(cluster, 0, ("t", "gone"))
     wanted = points(cluster)[-1]["timestamp"]
-    cluster.tool("topic", "delete", "gone")
+    cluster.tool("topic", "delete", "gone", "--skip-backup")
     for number in range(1, 6):
         write_round(cluster, number)
     cluster.tool("config", "set", "--cluster", "remote.storage.upload.interval.ms=1h")

@@ -11,6 +11,8 @@ package enum RemoteCommand: Sendable {
     /// A broker has written the pack with that metadata offset. Uploads that `commit` would refuse are left out.
     case commitPack(series: Int64, offset: Int64, [PackedUpload])
 
+    /// Makes the writer begin a restore point now. It has no effect while one is in progress.
+    case requestPoint
     case beginPoint(nonce: UInt64)
     case completePhase(id: Int64, RestoreSchedule.Phase, BrokerID, RestoreSchedule.Part?)
     case failPoint(id: Int64, reason: String, isForked: Bool)
@@ -38,7 +40,7 @@ package enum RemoteCommand: Sendable {
     private enum Kind: UInt64 {
         case commit = 1, trim, beginPoint, completePhase, failPoint, finishPoint, collected, restore,
             ownSources, markStore, resetStore, finishPartialPoint, reportStart, electHolder, finishReupload,
-            expire, commitPack, restartBackup
+            expire, commitPack, restartBackup, requestPoint
     }
 
     @_optimize(none)
@@ -100,6 +102,7 @@ package enum RemoteCommand: Sendable {
             records.encode(to: &out)
             out.put(isLast)
         case .ownSources: out.put(type: Kind.ownSources)
+        case .requestPoint: out.put(type: Kind.requestPoint)
         case .markStore(let marker):
             out.put(type: Kind.markStore)
             out.put(marker)
@@ -162,6 +165,7 @@ package enum RemoteCommand: Sendable {
         case .restore:
             self = try .restore(input.uuid(), [MetadataRecord](from: &input), isLast: input.boolean())
         case .ownSources: self = .ownSources
+        case .requestPoint: self = .requestPoint
         case .markStore: self = .markStore(try input.integer(UInt64.self))
         case .resetStore: self = .resetStore(try input.integer(UInt64.self))
         case .reportStart:

@@ -15,6 +15,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
     private let cut: RestorePointCut
     private let loop: ControlEnvironment
     private let topics: HostedTopics
+    private let controller: ControllerClient
     private let fileCheck: SegmentFileCheck
     private let roles: ReplicaRoles
     private let store: StoreMonitor
@@ -34,6 +35,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
         disks: DiskMonitor, storage: StorageVerifier, seed: UInt64
     ) {
         (self.loop, self.topics, self.roles) = (loop, topics, roles)
+        self.controller = controller
         store = StoreMonitor(loop: loop, controller: controller, seed: seed &+ 3)
         uploader = LogUploader(
             loop: loop, topics: topics, controller: controller, store: store, seed: seed &+ 1)
@@ -142,6 +144,12 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
 
     func holdDeletion(in partition: Partition, until deadline: Instant) -> (() -> Bool)? {
         cut.holdDeletion(in: partition, until: deadline)
+    }
+
+    func backUp(_ topics: [String], until deadline: Instant, completion: @escaping ([String: String]) -> Void)
+    {
+        PointRequest(for: topics, until: deadline, loop: loop, controller: controller, completion: completion)
+            .start()
     }
 
     func hasCheckedSegments(of partition: Partition) -> Bool { fileCheck.hasPassed(partition) }

@@ -2,12 +2,13 @@ import BrokerRuntime
 import Client
 import ClientRuntime
 import Messages
+import Metadata
 import Vocabulary
 import Wire
 
 /// A Kafka connection to this broker's own request pipeline. One thread uses it at a time.
 final class BrokerSocket: @unchecked Sendable {
-    private static let clientID: String = "needletail-http"
+    private static let clientID: String = BackupBeforeDeletion.httpClientID
     private static let responseBytesMax: Int = 128 << 20
 
     private let connection: BlockingConnection

@@ -54,6 +54,9 @@ struct TopicDelete: ParsableCommand {
             Warns of records that a group has not finished, and at a terminal then asks for confirmation. A topic \
             with deletion.protection.enable=true cannot be deleted.
 
+            If the topic is backed up, the command first waits for a restore point with its newest records, and \
+            deletes nothing without one.
+
             Example:
               needletail topic delete orders payments
             """)
@@ -63,6 +66,7 @@ struct TopicDelete: ParsableCommand {
     @Flag(help: "Succeed if a topic does not exist.") var ifExists = false
     @Flag(help: "Allow deleting internal topics, which loses all committed offsets, transaction state or schemas.") var force = false
     @Flag(help: "Do not ask for confirmation.") var yes: Bool = false
+    @Flag(help: "Do not wait for a restore point with the newest records. --force implies it.") var skipBackup: Bool = false
 
     func validate() throws {
         if !force, let name = names.first(where: TopicName.isInternal) {
@@ -71,7 +75,8 @@ struct TopicDelete: ParsableCommand {
     }
 
     func run() throws {
-        let session = try force ? AdminSession(connection, requiredClientID: InternalTopic.forceDeleteClientID) : AdminSession(connection)
+        let clientID: String = skipBackup ? BackupBeforeDeletion.skippingClientID : BackupBeforeDeletion.requiringClientID
+        let session = try AdminSession(connection, requiredClientID: force ? InternalTopic.forceDeleteClientID : clientID)
         let unread = try TopicBacklogs(of: names, session)
         let backlogs = unread.backlogs()
         for backlog in backlogs { complain("warning: deleting \(backlog.topic) deletes \(backlog)") }

@@ -58,7 +58,8 @@ final class RestorePointWriter {
         let ageMs =
             schedule.newest.map { abs(loop.turn.now.timestamp.milliseconds - $0.time.milliseconds) }
             ?? periodMs
-        let due = max(notBefore, loop.now.adding(milliseconds: max(0, periodMs - ageMs)))
+        let waitMs: Int64 = schedule.problem == nil ? max(0, periodMs - ageMs) : 0
+        let due = max(notBefore, loop.now.adding(milliseconds: waitMs))
         if due > loop.now { nextWake = due }
         guard due <= loop.now, !schedule.isForked, !isBeginning else { return }
         isBeginning = true
