@@ -1,5 +1,6 @@
 """A restore point is one moment, and one partition or object does not hold up the rest."""
 
+import re
 import subprocess
 from contextlib import contextmanager
 
@@ -55,7 +56,7 @@ def uploading(cluster, bucket):
         producer.produce("slow", SLOW, b"key", partition)
     assert producer.flush(30) == 0
     # A deletion begins a point before the interval has passed.
-    cluster.tool("topic", "delete", "trigger")
+    cluster.tool("topic", "delete", "trigger", "--skip-backup")
     eventually(lambda: holds(bucket, b"slowslow"), 60)
     before = point_files(bucket)
     yield now_ms()
@@ -67,7 +68,7 @@ def uploading(cluster, bucket):
 def test_a_point_lacks_the_mistakes_that_were_made_during_its_uploads(start, bucket):
     cluster = start(1, RETAINED)
     with uploading(cluster, bucket) as at:
-        cluster.tool("topic", "delete", "deleted")
+        cluster.tool("topic", "delete", "deleted", "--skip-backup")
         cluster.tool("topic", "alter", "untiered", *GIVE_UP_BUCKET)
         znode(cluster, "delete", "/app")
     restored = restore(cluster, start, bucket, "--at", at)
@@ -140,7 +141,7 @@ def test_a_partial_point_names_the_purged_input_which_the_complete_point_keeps(s
     assert restored.values("old") == {0: VALUES}
 
 
-def test_a_topic_restore_names_the_topic_from_before_a_re_creation(start):
+def test_a_topic_restore_does_not_choose_between_a_deleted_topic_and_its_namesake(start):
     cluster = start(1, RETAINED)
     cluster.create("t", [[1]], BACKED_UP)
     cluster.write("t", {0: VALUES})
@@ -150,11 +151,15 @@ def test_a_topic_restore_names_the_topic_from_before_a_re_creation(start):
     cluster.write("t", {0: [b"new"]})
     wait_restore_point(cluster)
     words = ("topic", "restore", "t", "--as=old")
+    earlier, later = re.findall(r"add --at (\d+)", cluster.tool(*words, code=1))
+    assert "old" not in cluster.topics()
+    words += ("--at", earlier)
     said = cluster.tool(*words, "--dry-run", "--config=retention.bytes=1", code=None)
     assert "--config retention.bytes=-1" in said
     assert "retension.ms" in cluster.tool(*words, "--dry-run", "--config=retension.ms=-1", code=1)
-    cluster.tool(*words, "--at", said.partition("add --at ")[2].partition(".")[0])
-    assert cluster.values("old") == {0: VALUES}
+    cluster.tool(*words)
+    cluster.tool("topic", "restore", "t", "--as=new", "--at", later)
+    assert (cluster.values("old"), cluster.values("new")) == ({0: VALUES}, {0: [b"new"]})
 
 
 def test_a_trim_does_not_upload_a_compacted_log_again(start, bucket):

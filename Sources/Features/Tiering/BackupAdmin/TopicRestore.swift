@@ -44,8 +44,7 @@ package struct TopicRestore {
             let words = (existing[MirrorConfig.source] ?? "").split(separator: "/").map(String.init)
             guard words.count == 4, words[0] == MirrorConfig.restorePrefix, let history = UUID128(words[1])
             else {
-                throw BackupError(
-                    "topic \(target) exists; restore under another name with --as, or delete it first")
+                throw BackupError("topic \(target) exists; restore under another name with --as")
             }
             do {
                 point = try points.find(named: words[2], of: history, topic: name)

@@ -13,7 +13,8 @@ struct TopicRestoreCommand: ParsableCommand {
         discussion: """
             Creates the topic with its old partitions and configs, and copies its committed records to their old \
             offsets. It is read-only until that is done. After an interruption, run the command again. Without \
-            --at, it uses the last point that has records of the topic.
+            --at, it uses the last point that has records of the topic. If the topic was deleted and created again, \
+            --at must choose between the two.
 
             Groups and queues get their positions back, even while they run. Their consumers see the topic only then. \
             The command exits with 1 if it cannot restore a position.

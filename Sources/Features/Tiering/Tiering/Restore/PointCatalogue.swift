@@ -142,10 +142,19 @@ package struct PointCatalogue {
             of: stored.history,
             withTopics: { Self.topics(of: $0, named: name).contains { $0.id != topic.id } }
         ) {
-            let warning: String? = $0.map {
-                "Topic \(name) was deleted and created again, and this is the new one. For the earlier one, add --at \($0.point.time.milliseconds)."
+            guard let earlier = $0?.point.time.milliseconds else {
+                return finish(stored, topic: name, or: "")
             }
-            finish(stored, topic: name, or: "", warning: warning)
+            // A topic that came from a restore continues the earlier one.
+            let origin: String? = stored.image.config(.topic(name))[MirrorConfig.promoted]
+            if origin?.hasPrefix(MirrorConfig.restorePrefix + "/") == true {
+                let warning: String =
+                    "Topic \(name) was deleted and restored, and this is the restored one. For the earlier one, add --at \(earlier)."
+                return finish(stored, topic: name, or: "", warning: warning)
+            }
+            let choice: String =
+                "Topic \(name) was deleted and created again. For the earlier one, add --at \(earlier). For the new one, add --at \(stored.point.time.milliseconds)."
+            completion(.failure(MetadataError(.invalidRequest, choice)))
         }
     }
 
