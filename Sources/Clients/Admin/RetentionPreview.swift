@@ -47,15 +47,8 @@ package struct RetentionPreview {
     private let changes: Changes
     private let connection: any AdminConnection
 
-    /// A default replaces a removed value, or a new policy puts a limit into effect. The user may know neither.
-    package var appliesUnnamedValue: Bool {
-        func sets(_ name: String) -> Bool { changes.contains { $0.name == name } }
-        return changes.contains { $0.value == nil }
-            || topics.contains {
-                $0.after.ageMs < $0.before.ageMs && !sets("retention.ms")
-                    || $0.after.bytes < $0.before.bytes && !sets("retention.bytes")
-            }
-    }
+    /// A removed value gives way to a default, which the user has not named and may not know.
+    package var removesValue: Bool { changes.contains { $0.value == nil } }
 
     package static func isNeeded(for changes: Changes, at level: Level) -> Bool {
         !relevant(changes, at: level).isEmpty

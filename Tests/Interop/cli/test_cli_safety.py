@@ -264,7 +264,6 @@ def test_adding_delete_to_a_compacted_topic_asks_first(bootstrap, cli, topic):
     line = f"{shlex.quote(str(binary()))} topic alter {topic} -c cleanup.policy=compact,delete -b {bootstrap}"
     code, shown = typed(line, "n")
     assert code == 1 and "deletes up to 2 of the records" in shown
-    assert "pass --yes" in cli("topic", "alter", topic, "-c", "cleanup.policy=compact,delete", code=1).stderr
     assert own_configs(cli, topic) == {"cleanup.policy": "compact"}
     code, shown = typed(f"{line} -c retention.ms=-1", "n")
     assert code == 0 and "warning" not in shown

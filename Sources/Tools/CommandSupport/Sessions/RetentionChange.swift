@@ -39,7 +39,7 @@ package struct RetentionChange {
             warnings = try preview.losses(at: wallClock(), partitions: view.partitions(of:))
         }
         warnings += try unreadRecords(in: preview.topics)
-        needsConsent = preview.appliesUnnamedValue && !warnings.isEmpty
+        needsConsent = preview.removesValue && !warnings.isEmpty
         for topic in preview.topics
         where topic.before.isTiered && !topic.after.isTiered && !topic.before.compacts
             && topic.after.deletesRemoteOnDisable
@@ -53,7 +53,7 @@ package struct RetentionChange {
     }
 
     /// Prints the warnings, and asks a person who has typed the command. A script gets the values that it names, but
-    /// needs `--yes` to lose records to any other.
+    /// needs `--yes` to lose records to a default.
     /// - Parameter isConfirmed: by `--yes`, or because the command is a dry run.
     package func confirm(isConfirmed: Bool) throws {
         for warning in warnings.prefix(Self.warningsMax) { complain("warning: \(warning)") }
@@ -66,7 +66,7 @@ package struct RetentionChange {
         }
         guard needsConsent else { return }
         throw Failure.failed(
-            "nothing was changed, because a value that the command does not set would delete records; set it, or pass --yes"
+            "nothing was changed, because the default that would apply deletes records; set a value instead, or pass --yes"
         )
     }
 

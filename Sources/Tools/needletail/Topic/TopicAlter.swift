@@ -18,7 +18,7 @@ struct TopicAlter: ParsableCommand {
             --yes for that, because a tombstone in the new partition never removes the value in the old one.
 
             Before a change of retention, the command says which records it deletes, and at a terminal asks for \
-            confirmation. In a script, it needs --yes if a value that it does not set would delete them.
+            confirmation. In a script, a --delete-config that deletes records needs --yes.
 
             --replication-factor keeps the leaders, spreads the replicas over racks and brokers, and waits until \
             they are copied. If you interrupt it, run it again.
