@@ -19,6 +19,18 @@ struct BalancerController {
             if case .replicationFactor(let name, _) = intent.task, let id = image.topicIDs[name] {
                 draft.stopGrowing(id)
             }
+            // The rest follows as brokers join.
+            if case .raiseReplication(let factor) = intent.task, factor < Redundancy.replicas {
+                let small: [TopicState] = image.topicsByName.filter { topic in
+                    controller.configs.replicaTarget(of: topic) == nil
+                        && image.partitions.states(of: topic.id).contains {
+                            $0.replicas.count < Redundancy.replicas
+                        }
+                }
+                for topic in small.prefix(Controller.recordsPerBatchMax - 1) {
+                    draft.grow(topic.id, to: Redundancy.replicas)
+                }
+            }
             return draft.records
         case .cancel(let task):
             return state[task]?.isRunning == true

@@ -6,31 +6,24 @@ import Vocabulary
 extension Controller {
     private static let growthRecordsMax = 1000
 
-    /// Records that bring topics to their `replicaTarget`, and add the missing pinned configs of internal topics.
+    /// Records that bring internal topics to their configured replication factor and add missing pinned configs.
     ///
-    /// A topic is created with the brokers that are registered at that time, which may be too few.
+    /// An internal topic is created with the brokers that are registered at that time, which may be too few.
+    /// Other topics can be large, so the balancer grows them; this ends their targets once they are reached.
     /// The records are independent of each other, and the next call continues where this one stopped.
     package func growTopics() -> [MetadataRecord] {
-        var records: [MetadataRecord] = InternalTopic.all.flatMap(missingConfigs)
-        let candidates: [BrokerRegistration] = placeableBrokers.filter(\.acceptsReplicas)
+        InternalTopic.all.flatMap { missingConfigs(of: $0) + addReplicas(to: $0) }
+            + (image.managesSchemas ? addReplicas(to: .schemas) : []) + reachedTargets
+    }
+
+    private var reachedTargets: [MetadataRecord] {
         // A restore adds a topic's partitions in several steps.
-        guard image.brokers.count > 1, image.remote.schedule.restoring == nil else { return records }
-        let internalIDs: [TopicID] = (InternalTopic.all + [.schemas]).compactMap { image.topicIDs[$0.name] }
-        let configs: EffectiveConfigs = self.configs
-        var added: [BrokerID: Int] = [:]
-        for id in internalIDs + image.replicaTargets.keys.filter({ !internalIDs.contains($0) }).sorted() {
-            guard let topic = image.topics[id], let target = configs.replicaTarget(of: topic) else {
-                continue
-            }
-            let partitions: TopicPartitions = image.partitions.states(of: id)
-            if partitions.allSatisfy({ $0.replicas.count - $0.adding.count >= target }) {
-                if image.replicaTargets[id] != nil { records.append(.replicaTargetSet(id, 0)) }
-            } else {
-                addReplicas(to: topic, upTo: target, among: candidates, &added, &records)
-            }
-            if records.count >= Self.growthRecordsMax { break }
+        guard image.brokers.count > 1, image.remote.schedule.restoring == nil else { return [] }
+        let reached: [TopicID] = image.replicaTargets.compactMap { id, target in
+            image.partitions.states(of: id).allSatisfy { $0.replicas.count - $0.adding.count >= target }
+                ? id : nil
         }
-        return records
+        return reached.sorted().prefix(Self.growthRecordsMax).map { .replicaTargetSet($0, 0) }
     }
 
     /// Topics created by earlier releases may lack these.
@@ -42,26 +35,23 @@ extension Controller {
         }
     }
 
-    /// - Parameter added: how many replicas each broker has gained from earlier topics.
-    private func addReplicas(
-        to topic: TopicState, upTo factor: Int, among candidates: [BrokerRegistration],
-        _ added: inout [BrokerID: Int], _ records: inout [MetadataRecord]
-    ) {
-        let partitions = image.partitions.states(of: topic.id)
+    private func addReplicas(to internalTopic: InternalTopic) -> [MetadataRecord] {
+        guard let topic = image.topic(named: internalTopic.name) else { return [] }
+        let factor = configs[internalTopic.properties.replicas]
+        let partitions = image.partitions(of: topic)
         let small = partitions.enumerated().filter { _, state in
             state.replicas.count < min(factor, image.brokers.count) && !state.isMoving
                 && state.leader != .none
         }
-        if small.isEmpty { return }
+        if small.isEmpty { return [] }
+        let candidates = placeableBrokers.filter(\.acceptsReplicas)
         var load = Dictionary(partitions.flatMap(\.replicas).map { ($0, 1) }, uniquingKeysWith: +)
+        var records: [MetadataRecord] = []
         for (index, state) in small where records.count < Self.growthRecordsMax {
             var target = state.replicas
-            while target.count < factor,
-                let broker = nextReplica(after: target, among: candidates, load, added)
-            {
+            while target.count < factor, let broker = nextReplica(after: target, among: candidates, load) {
                 target.append(broker)
                 load[broker, default: 0] += 1
-                added[broker, default: 0] += 1
             }
             guard target != state.replicas,
                 let change = PartitionChange(from: state, to: grown(state, to: target))
@@ -69,17 +59,16 @@ extension Controller {
             records.append(
                 .partitionChanged(TopicIDPartition(topic: topic.id, partition: Int32(index)), change))
         }
+        return records
     }
 
-    /// Prefers an unused rack, then the broker with the fewest replicas of the topic, then with the fewest new ones.
+    /// Prefers an unused rack, then the broker with the fewest replicas of the topic.
     private func nextReplica(
-        after replicas: [BrokerID], among brokers: [BrokerRegistration], _ load: [BrokerID: Int],
-        _ added: [BrokerID: Int]
+        after replicas: [BrokerID], among brokers: [BrokerRegistration], _ load: [BrokerID: Int]
     ) -> BrokerID? {
         let racks = Set(replicas.compactMap { image.brokers[$0]?.rack?.exact })
-        func rank(_ broker: BrokerRegistration) -> (Int, Int, Int, BrokerID) {
-            let isRackUsed: Bool = broker.rack.map { racks.contains($0.exact) } == true
-            return (isRackUsed ? 1 : 0, load[broker.id] ?? 0, added[broker.id] ?? 0, broker.id)
+        func rank(_ broker: BrokerRegistration) -> (Int, Int, BrokerID) {
+            (broker.rack.map { racks.contains($0.exact) } == true ? 1 : 0, load[broker.id] ?? 0, broker.id)
         }
         return brokers.filter { !replicas.contains($0.id) }.min { rank($0) < rank($1) }?.id
     }

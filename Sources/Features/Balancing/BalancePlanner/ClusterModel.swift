@@ -62,6 +62,8 @@ package struct ClusterModel: Sendable {
         package var isMoving: Bool = false
         package var hasLeader: Bool = true
         package var isPinned: Bool = false
+        /// It is to gain replicas up to this number, as far as there are brokers.
+        package var replicaTarget: Int = 0
         package var isTiered: Bool = false
         /// No task may move it until the bucket has its records again.
         package var awaitsBucket: Bool = false

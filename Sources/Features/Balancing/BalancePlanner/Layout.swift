@@ -122,7 +122,7 @@ final class Layout {
     private func add(_ partition: ClusterModel.Partition, firstReplica first: Int) {
         let index = partitions.count
         let isMovable = !partition.replicas.isEmpty && mayMove(partition, replicas[first...])
-        if isMovable, let factor = scope.task.replicaCount {
+        if isMovable, let factor = scope.task.replicaCount ?? grownCount(of: partition, replicas[first...]) {
             // One more than there are brokers is enough to find that the factor is too high.
             while replicas.count - first < min(factor, nodes.count + 1) {
                 replicas.append(
@@ -142,6 +142,15 @@ final class Layout {
                 // A new replica of a tiered partition skips most of what is uploaded.
                 cost: overhead + partition.plannedBytes / (partition.isTiered ? 4 : 1), isMovable: isMovable,
                 leader: first))
+    }
+
+    /// Nil unless the partition is below its target, and a broker can take another replica.
+    private func grownCount(of partition: ClusterModel.Partition, _ own: ArraySlice<Replica>) -> Int? {
+        guard own.count < partition.replicaTarget, !partition.isMoving,
+            scope.task == .automatic || scope.task == .rebalance
+        else { return nil }
+        let staying: [Int] = own.map(\.originalNode).filter { !nodes[$0].isLeaving }
+        return min(partition.replicaTarget, nodes.indices.count { nodes[$0].accepts || staying.contains($0) })
     }
 
     private func mayMove(_ partition: ClusterModel.Partition, _ own: ArraySlice<Replica>) -> Bool {

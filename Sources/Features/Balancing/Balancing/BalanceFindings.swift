@@ -39,7 +39,7 @@ package struct BalanceFindings: Sendable {
         }
         let plan = BalancePlan(model, scope)
         for goal in BalanceGoal.allCases {
-            let moves = plan.moves.filter { $0.goal == goal }
+            let moves = plan.moves.filter { $0.goal == goal && $0.to.count <= $0.from.count }
             guard let first = moves.first else { continue }
             let command =
                 goal == .replicaCount
@@ -49,6 +49,12 @@ package struct BalanceFindings: Sendable {
                 "\(moves.count) \(moves.count == 1 ? "partition" : "partitions") should move to \(goal.purpose), such as \(first.partition).",
                 lastAutomatic.map { goal <= $0 } == true ? "The balancer does this by itself." : command,
                 isProblem: goal == .racks)
+        }
+        if case let growing = plan.moves.filter({ $0.to.count > $0.from.count }), let first = growing.first {
+            add(
+                "topics_growing",
+                "\(growing.count) \(growing.count == 1 ? "partition has" : "partitions have") yet to gain replicas, such as \(first.partition).",
+                lastAutomatic == nil ? Self.rebalance : "The balancer does this by itself.")
         }
         for unmet in plan.unmet {
             add(

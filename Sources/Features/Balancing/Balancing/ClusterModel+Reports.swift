@@ -26,6 +26,7 @@ extension ClusterModel {
                 (partition.removing, partition.hasLeader, partition.isPinned) = (
                     state.removing, state.leader != .none, isPinned
                 )
+                partition.replicaTarget = Int(image.replicaTargets[topic.id] ?? 0)
                 partitions.append(partition)
             }
         }

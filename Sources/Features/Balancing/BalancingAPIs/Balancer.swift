@@ -41,6 +41,8 @@ final class Balancer: LoopService {
     private static let tickMs: Int64 = 500
     /// Sizes change, so a long queue of moves is planned again.
     private static let planLifetimeMs: Int64 = 300_000
+    /// A topic that lacks copies does not wait for `balancer.interval.ms`.
+    private static let growthIntervalMs: Int64 = 2000
     private static let endedLifetimeMs: Int64 = 600_000
     private static let commandTimeoutMs: Int64 = 5000
 
@@ -66,6 +68,15 @@ final class Balancer: LoopService {
     private var state: BalancerState { loop.image.balancer }
     private var hasWork: Bool { !state.moves.isEmpty || state.intents.contains(where: \.isRunning) }
     private var intervalMs: Int64 { Int64(loop.configs[BalancerProperties.intervalMs]) }
+
+    private var canGrow: Bool {
+        let image = loop.image
+        let brokerCount: Int = image.brokers.values.count { $0.isActive && !image.isDraining($0) }
+        return brokerCount > 1
+            && image.replicaTargets.contains { id, target in
+                image.partitions.states(of: id).contains { $0.replicas.count < min(Int(target), brokerCount) }
+            }
+    }
 
     /// While it is idle, the loop's maintenance wakes it often enough.
     var nextWake: Instant? { hasWork && !isBusy ? nextTick : nil }
@@ -101,7 +112,9 @@ final class Balancer: LoopService {
         }
         // The factors bound the share of a core that planning takes in a large cluster.
         let isNeeded = executor.needsPlan(state) && ageMs >= max(Self.tickMs, planningMs)
-        let isRoutine = policy.automaticIntent != nil && ageMs >= max(intervalMs, 10 * planningMs)
+        let isRoutine =
+            policy.automaticIntent != nil && ageMs >= 10 * planningMs
+            && (ageMs >= intervalMs || ageMs >= Self.growthIntervalMs && canGrow)
         guard isNeeded || isRoutine else { return tidy() }
         isBusy = true
         surveyor.checkStore { [unowned self] in plan() }
