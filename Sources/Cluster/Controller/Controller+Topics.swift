@@ -208,7 +208,11 @@ extension Controller {
         var values: [(name: String, value: String?)] = [
             ("compression.type", "producer"), ("segment.bytes", configs.text(of: properties.segmentBytes.definition)),
         ]
-        if let minISR = properties.minISR {
+        // Where neither is set, the minimum follows the replicas, as in other topics.
+        if let minISR = properties.minISR,
+            image.metadataVersion < .safeDefaults
+                || [minISR.name, TopicProperties.minInSyncReplicas.name].contains(where: { configs.broker($0).source != .default })
+        {
             values.append(("min.insync.replicas", configs.text(of: minISR.definition)))
         }
         return NewTopic(

@@ -59,7 +59,7 @@ package struct ClusterImage: Sendable, Equatable {
     /// The topics that got fewer replicas than they should have, for lack of brokers, and how many that is. A topic
     /// leaves when it has them, or when somebody chooses its number. Empty below `MetadataVersion.safeDefaults`.
     package private(set) var replicaTargets = TreeDictionary<TopicID, Int16>()
-    /// The highest `min.insync.replicas` in the files of the registered nodes.
+    /// The `min.insync.replicas` of the registered nodes' files. See `agreedInSyncMin`.
     package private(set) var staticInSyncMin: Int?
     /// Of the last transaction applied; -1 before any.
     package private(set) var lastOffset: Offset = -1
@@ -206,9 +206,7 @@ package struct ClusterImage: Sendable, Equatable {
         case .delegationTokenSet(let token): credentials.setToken(id: token.id, to: token)
         case .delegationTokenDeleted(let id): credentials.setToken(id: id, to: nil)
         }
-        if record.changesRegistration {
-            staticInSyncMin = (brokers.values.compactMap(\.staticInSyncMin) + controllers.values.compactMap(\.staticInSyncMin)).max()
-        }
+        if record.changesRegistration { staticInSyncMin = agreedInSyncMin }
     }
 
     private mutating func forgetProcess(ifReplacedBy new: BrokerRegistration) {

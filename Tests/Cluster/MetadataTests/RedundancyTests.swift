@@ -25,7 +25,17 @@ struct RedundancyTests {
         try cluster.run(.registerBroker(new))
     }
 
-    private mutating func grow() { cluster.append(cluster.controller.growTopics()) }
+    /// As the balancer does.
+    private mutating func add(_ id: BrokerID) throws {
+        let replicas = try cluster.partition("t").replicas
+        var step = BalancerStep(cluster.image.balancer)
+        step.started = [
+            ReplicaMove(
+                TopicPartition(topic: "t", partition: 0), from: replicas, to: replicas + [id], bytes: 0,
+                goal: .replicaCount)
+        ]
+        try cluster.run(.balancer(.step(step)))
+    }
 
     private mutating func setISR(_ isr: [BrokerID]? = nil) throws {
         let state = try cluster.partition("t")
@@ -64,7 +74,9 @@ struct RedundancyTests {
         try cluster.create(NewTopic(name: "t"))
         for (id, inSync) in [(2, 1), (3, 2)] as [(BrokerID, Int)] {
             try cluster.restart(id)
-            grow()
+            try add(id)
+            cluster.append(cluster.controller.growTopics())
+            #expect(cluster.image.replicaTargets[try cluster.key("t").topic] == 3)
             #expect(try cluster.partition("t").adding == [id])
             #expect(try required() == 1)
             #expect(
@@ -73,8 +85,7 @@ struct RedundancyTests {
             try setISR()
             #expect(try required() == inSync)
         }
-        try cluster.restart(4)
-        grow()
+        cluster.append(cluster.controller.growTopics())
         #expect(try cluster.partition("t").replicas == [1, 2, 3])
         #expect(cluster.image.replicaTargets.isEmpty)
     }
@@ -94,8 +105,7 @@ struct RedundancyTests {
             let intent = BalanceIntent(.replicationFactor(topic: "t", 1), bytesPerSecond: nil, parallel: 1)
             try cluster.run(.balancer(.submit(intent)))
         }
-        try cluster.restart(3, 4)
-        grow()
+        #expect(cluster.image.replicaTargets.isEmpty)
         #expect(try cluster.partition("t").replicas == [1])
     }
 
@@ -103,6 +113,23 @@ struct RedundancyTests {
         try format(["default.replication.factor": "3"])
         try cluster.restart(1, 2)
         #expect(try cluster.refusal(NewTopic(name: "t"))?.code == .invalidReplicationFactor)
+    }
+
+    @Test mutating func `a coordinator's topic stores a minimum only if somebody has set one`() throws {
+        try cluster.restart(1, 2)
+        try cluster.run(.autoCreateTopics([TopicName.transactionState]))
+        #expect(cluster.controller.configs.topic(TopicName.transactionState, inSyncMin).value == "1")
+        #expect(try cluster.set(.brokerDefault, inSyncMin, "1") == nil)
+        try cluster.run(.autoCreateTopics([TopicName.shareGroupState]))
+        #expect(cluster.config(TopicName.shareGroupState)[inSyncMin] == "2")
+    }
+
+    @Test mutating func `a topic that is raised on a sole broker grows later`() throws {
+        try cluster.restart(1)
+        try cluster.create(NewTopic(name: "t", replicationFactor: 1))
+        try cluster.run(
+            .balancer(.submit(BalanceIntent(.raiseReplication(1), bytesPerSecond: nil, parallel: 1))))
+        #expect(cluster.image.replicaTargets[try cluster.key("t").topic] == 3)
     }
 
     @Test mutating func `a deleted topic leaves no target`() throws {
@@ -131,6 +158,9 @@ struct RedundancyTests {
         try start(1, file: 1)
         try cluster.restart(2, 3)
         try cluster.create(NewTopic(name: "t", assignments: [(0, [1, 2, 3])]))
+        #expect(try required() == 2, "one file must not lower the others' default")
+        try start(2, file: 1)
+        try start(3, file: 1)
         #expect(try required() == 1)
         try start(3, file: 3)
         #expect(try required() == 3)
@@ -139,7 +169,8 @@ struct RedundancyTests {
     }
 
     @Test mutating func `a file that lowers the minimum ends the eligibility of absent replicas`() throws {
-        try cluster.restart(1, 2, 3)
+        for id: BrokerID in [1, 2, 3] { try start(id, file: 1) }
+        try cluster.restart(4)
         try cluster.create(NewTopic(name: "t", assignments: [(0, [1, 2, 3])]))
         try cluster.fence(2)
         try cluster.fence(3)

@@ -153,4 +153,6 @@ def test_a_minimum_that_is_added_to_the_files_later_applies(plain):
             server.restart(clean=True)
             cluster.wait_in_sync()
         eventually(lambda value=value: minimum(cluster, "orders") == value, 30)
+    assert "files still set" in cluster.tool("cluster", "raise-replication", code=1)
+    eventually(lambda: "files set" in notes(cluster).get("low_min_isr", ""), 30)
     cluster.write("orders", {0: [b"a"]})

@@ -27,16 +27,23 @@ struct RedundancyFindings {
         )
 
         let name: String = TopicProperties.minInSyncReplicas.name
-        guard image.config(.brokerDefault)[name].flatMap({ Int(configText: $0) }) == 1 else { return }
+        let minimum: ResolvedConfig = configs.broker(name)
+        guard minimum.source != .default, minimum.value.flatMap({ Int(configText: $0) }) == 1 else { return }
+        let isStored: Bool = minimum.source != .staticBroker
         let exposed: [String] = topics.filter { topic, replicas in
             replicas >= Redundancy.replicas && image.config(.topic(topic.name))[name] == nil
         }.map(\.state.name)
         add(
             "low_min_isr", exposed,
-            "The cluster stores \(name)=1, so these topics can acknowledge a record that only one disk holds")
+            "\(isStored ? "The cluster stores" : "The nodes' files set") \(name)=1, so these topics can acknowledge a record that only one disk holds",
+            isStored
+                ? Self.remedy
+                : "Unless that is intended, remove the line from the files, and restart the nodes.")
     }
 
-    private mutating func add(_ code: String, _ topics: [String], _ message: String) {
+    private mutating func add(
+        _ code: String, _ topics: [String], _ message: String, _ remedy: String = Self.remedy
+    ) {
         if topics.isEmpty { return }
         // Users' topics come first.
         let sorted: [String] =
@@ -44,6 +51,6 @@ struct RedundancyFindings {
         let rest: String = topics.count > Self.namedMax ? " and \(topics.count - Self.namedMax) more" : ""
         let names: String = sorted.prefix(Self.namedMax).joined(separator: ", ")
         all.append(
-            .init(code: code, message: "\(message): \(names)\(rest).", remedy: Self.remedy, isProblem: false))
+            .init(code: code, message: "\(message): \(names)\(rest).", remedy: remedy, isProblem: false))
     }
 }

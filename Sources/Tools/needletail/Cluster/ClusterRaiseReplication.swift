@@ -12,7 +12,7 @@ struct ClusterRaiseReplication: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "raise-replication", abstract: "Give every topic as many copies as a new one would get.",
         discussion: """
-            Each partition with fewer gets three replicas, or one per broker if there are fewer brokers. A \
+            Each partition with fewer gets three replicas, or one per broker and the others as brokers join. A \
             min.insync.replicas of 1 that is stored for the cluster is then removed, so that a topic with three \
             replicas needs two in sync. A topic's own min.insync.replicas stays.
 
@@ -32,19 +32,31 @@ struct ClusterRaiseReplication: ParsableCommand {
         let session = try AdminSession(connection)
         let factor: Int = min(Redundancy.replicas, try session.describeNodes().brokers.count)
         let watch = try MoveWatch(.raiseReplication(Int32(factor)), moves, session, connection)
-        let storesOne: Bool = try session.configs(AdminRequests.brokerResource, "").contains {
-            $0.name == Self.inSyncMin && $0.value.flatMap { Int(configText: $0) } == 1
-        }
+        // The strongest first. A broker's own file counts only as far as the nodes agree on it.
+        let broker: BrokerID = session.runningBrokers.first ?? .none
+        let ones: [ConfigSource?] = try session.configs(
+            AdminRequests.brokerResource, "\(broker)", from: .broker(broker), withSynonyms: true
+        ).filter { $0.name == Self.inSyncMin }.flatMap(\.synonyms)
+            .prefix { $0.value.flatMap { Int(configText: $0) } == 1 }.map {
+                ConfigSource(rawValue: $0.source)
+            }
+        let storesOne: Bool = ones.contains(.dynamicDefaultBroker)
         if moves.dryRun {
             watch.printPlan()
             if storesOne, !moves.json { print("the cluster's \(Self.inSyncMin)=1 would be removed") }
-            return
+        } else {
+            try watch.run()
+            print("every partition has at least \(count(factor, "replica"))")
+            if storesOne {
+                try session.alter(
+                    AdminRequests.alterConfigs(
+                        AdminRequests.brokerResource, "", set: [], delete: [Self.inSyncMin]))
+                print("removed the cluster's \(Self.inSyncMin)=1")
+            }
         }
-        try watch.run()
-        print("every partition has at least \(count(factor, "replica"))")
-        guard storesOne else { return }
-        try session.alter(
-            AdminRequests.alterConfigs(AdminRequests.brokerResource, "", set: [], delete: [Self.inSyncMin]))
-        print("removed the cluster's \(Self.inSyncMin)=1")
+        guard ones.contains(.staticBroker) else { return }
+        throw Failure.failed(
+            "the nodes' files still set \(Self.inSyncMin)=1; remove that line, and restart the nodes one by one"
+        )
     }
 }
