@@ -10,10 +10,10 @@ enum VolatilePlace: Equatable {
 
     private static let temporaryRoots: [String] = ["/tmp", "/var/tmp"]
 
-    /// Nil for a durable place, and inside a directory that already exists in `/tmp`. Such a directory, as from
-    /// `mktemp -d`, was created in order to be temporary, whereas `/tmp/kafka-logs` comes from a sample file.
+    /// Nil for a durable place, and inside a private directory in `/tmp`. Such a directory, as from `mktemp -d`,
+    /// was created in order to be temporary, whereas `/tmp/kafka/logs` comes from a sample file or a tutorial.
     /// - Parameter path: absolute, without symbolic links.
-    init?(_ path: String, mounts: MountTable, exists: (String) -> Bool = { access($0, F_OK) == 0 }) {
+    init?(_ path: String, mounts: MountTable, isPrivate: (String) -> Bool = Self.hasPrivateMode) {
         if mounts.isInMemory(path) {
             self = .memory
             return
@@ -24,8 +24,13 @@ enum VolatilePlace: Equatable {
             mounts.mountPoint(containing: path).utf8.count <= root.utf8.count
         else { return nil }
         let names: [Substring] = path.dropFirst(root.count).split(separator: "/")
-        if names.count > 1, exists("\(root)/\(names[0])") { return nil }
+        if names.count > 1, isPrivate("\(root)/\(names[0])") { return nil }
         self = .temporary(root: root)
+    }
+
+    private static func hasPrivateMode(_ path: String) -> Bool {
+        var status: stat = stat()
+        return stat(path, &status) == 0 && status.st_mode & 0o077 == 0
     }
 
     /// Completes a sentence that begins with the path.

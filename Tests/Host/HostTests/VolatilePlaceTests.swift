@@ -25,7 +25,7 @@ struct VolatilePlaceTests {
     }
 
     @Test(arguments: ["/data", "/tmpdata/logs", "/run/disk/logs", "/tmp/volume", "/tmp/tmp.x3Fa/logs"])
-    func `disks, mounted volumes and an existing scratch directory are accepted`(path: String) {
+    func `disks, mounted volumes and a private scratch directory are accepted`(path: String) {
         #expect(place(path) == nil)
     }
 }

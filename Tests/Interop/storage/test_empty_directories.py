@@ -56,7 +56,7 @@ def test_an_empty_further_directory_stays_offline_until_it_is_formatted(new_clus
     file = server.write_properties()
     monkeypatch.setattr(server, "start_command", lambda: [binary(), "start", file])
     cluster.start().create("orders", [[1], [1]])
-    assert f"{added} of broker 1 is offline" in cluster.tool("cluster", "status")
+    assert f"{added} of broker 1 is offline" in cluster.tool("cluster", "status", code=1)
     assert logged(server, "is not formatted", "--ignore-formatted") and not any(added.iterdir())
     server.stop()
 
@@ -99,3 +99,11 @@ def test_a_volatile_directory_must_be_asked_for(make_broker, volatile):
     assert broker.start().stop() == 0 and logged(broker, "is volatile", str(volatile))
     broker.properties["log.dirs.allow.volatile"] = "false"
     assert "move any data" in refused_start(broker)
+
+
+def test_a_directory_that_somebody_has_made_in_tmp_is_volatile_too(make_broker):
+    with tempfile.TemporaryDirectory(dir="/tmp") as parent:
+        os.chmod(parent, 0o755)
+        broker = make_broker(started=False, log_dirs=[Path(parent) / "logs"], **{"log.dirs.allow.volatile": "false"})
+        done = needletail("format", broker.write_properties())
+        assert done.returncode == 1 and "is in /tmp" in done.stderr and not os.listdir(parent)

@@ -80,6 +80,7 @@ struct ClusterStatus: ParsableCommand {
             }
         }
         if facts.featureProblems.values.joined().contains(where: { !ClusterDiagnosis.noteCodes.contains($0.code) }) { throw ExitCode.failure }
+        if facts.offlineDirectories.values.contains(where: { !$0.isEmpty }) { throw ExitCode.failure }
         if !fenced.isEmpty || !silent.isEmpty || leaderless > 0 || offline > 0 || voters.isEmpty || !diagnosis.faultyNodes.isEmpty { throw ExitCode.failure }
     }
 
