@@ -42,6 +42,8 @@ def broker_ids(cluster):
 def test_controllers_vote_and_are_not_brokers(new_split_cluster):
     cluster = new_split_cluster(3, 2)
     cluster.wait_ready()
+    # The vote of an unregistered node would return by itself.
+    cluster.tool("config", "set", "--cluster", "balancer.mode=off")
     leader = cluster.leader()
     cluster.tool("topic", "create", "placed", "--partitions", 6)
     assert {broker for partition in cluster.topics()["placed"] for broker in partition.replicas} == {4, 5}

@@ -9,7 +9,7 @@ from Support.features import runbooks
 
 
 def test_a_broker_unregistered_too_early_is_reported_and_can_still_be_drained(new_cluster, tmp_path):
-    cluster = new_cluster(properties=SHORT_WAITS | {"min.insync.replicas": 1}).start()
+    cluster = new_cluster(properties=SHORT_WAITS | {"min.insync.replicas": 1, "balancer.mode": "off"}).start()
     cluster.create("alone", [[3]])
     cluster.create("pair", [[3, 1]])
     cluster.servers[2].stop()

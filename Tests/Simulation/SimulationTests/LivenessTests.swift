@@ -32,7 +32,7 @@ struct LivenessTests {
 
     @Test func `commands run while a broker is sick`() throws {
         let result = try run(
-            "sickness=isolated", "progressOf=producer", "sickMs=6000", "actions=status,maintenance",
+            "sickness=isolated", "progressOf=producer", "sickMs=9000", "actions=status,maintenance",
             "adminPauseMs=100")
         #expect(result.failure == nil)
         for action in [OperatorAction.status, .maintenance] {
