@@ -70,20 +70,22 @@ def test_a_disk_a_node_and_a_topic_are_lost_under_load(plain, tmp_path):
         loads = [stack.enter_context(load(cluster, topic)) for topic, load in LOADS.items()]
 
         def await_writes() -> None:
-            before = [load.count() for load in loads]
-            eventually(lambda: all(load.count() > count + 200 for load, count in zip(loads, before, strict=True)), 60)
+            # aiokafka's load counts only at its end.
+            before = {load: load.count() for load in loads[:2]}
+            eventually(lambda: all(load.count() > count + 200 for load, count in before.items()), 60)
 
         await_writes()
         cluster.commit("billing", "numbers", 7)
         replace_disk(cluster, cluster.leader())
         cluster.wait_in_sync()
-        eventually(lambda: cluster.tool("cluster", "status", code=None).count("problem:") == 0, 60)
+        eventually(lambda: not json.loads(cluster.tool("cluster", "status", "--json", code=None))["problems"], 60)
         await_writes()
         gone = cluster.leader()
         gone.kill()
         gone.wipe()
         await_writes()
     for load in loads:
+        assert load.count() > 200
         load.check()
     assert cluster.committed("billing", "numbers") == 7
 
