@@ -55,6 +55,10 @@ def notes(cluster: Cluster) -> dict[str, str]:
     return {note["code"]: note["message"] for note in status["notes"]}
 
 
+def controller(cluster: Cluster):
+    return cluster.servers[json.loads(cluster.tool("cluster", "status", "--json"))["controller"] - 1]
+
+
 def replace_disk(cluster: Cluster, server) -> None:
     server.kill()
     server.wipe()
@@ -76,11 +80,11 @@ def test_a_disk_a_node_and_a_topic_are_lost_under_load(plain, tmp_path):
 
         await_writes()
         cluster.commit("billing", "numbers", 7)
-        replace_disk(cluster, cluster.leader())
+        replace_disk(cluster, controller(cluster))
         cluster.wait_in_sync()
         eventually(lambda: not json.loads(cluster.tool("cluster", "status", "--json", code=None))["problems"], 60)
         await_writes()
-        gone = cluster.leader()
+        gone = controller(cluster)
         gone.kill()
         gone.wipe()
         await_writes()
