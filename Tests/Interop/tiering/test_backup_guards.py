@@ -407,7 +407,7 @@ def test_a_first_partial_point_keeps_the_transactions_of_the_original(start, buc
     history = eventually(lambda: point_files(bucket) - before, 30).pop().parents[1].name
     cluster.crash()
     restored = start(at=tmp_path / "new")
-    restored.tool("cluster", "restore", "--from", f"file://{bucket}", f"--history={history}")
+    restored.tool("cluster", "restore", "--from", f"file://{bucket}", f"--history={history}", "--allow-missing-records")
     assert restored.values("t") == {0: [b"value"]}
 
 
@@ -457,7 +457,7 @@ def test_a_point_does_not_promise_a_topic_that_was_tiered_during_its_uploads(sta
     cluster.crash()
     restored = start(at=tmp_path / "new")
     address = restored.servers[0].bootstrap
-    result = needletail("cluster", "restore", "--from", f"file://{bucket}", "--bootstrap", address)
+    result = needletail("cluster", "restore", "--from", f"file://{bucket}", "--allow-missing-records", "-b", address)
     is_reported = "t-0" in result.stderr or "not tiered" in result.stdout
     assert is_reported or restored.values("t") == {0: [b"value"]}
 
