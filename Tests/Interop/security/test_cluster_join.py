@@ -435,7 +435,7 @@ def stop(node, observer):
 
 
 def test_a_replaced_machine_stays_out_until_it_is_brought_back(first, machine):
-    first.tool("topic", "create", "only", "-p", 1)
+    first.tool("topic", "create", "only", "-p", 1, "-r", 1)
     first.tool("produce", "only", stdin="kept\n")
     second, _ = three(first, machine)
     token = shutil.copy(first.token, second.directory)
