@@ -204,7 +204,7 @@ def test_a_broker_page_shows_disks_and_configuration(console, cluster):
 
 
 def test_a_compacted_topic_with_records_grows_only_when_forced(console, cluster, topic):
-    cluster.create(topic, [[1]], {"cleanup.policy": "compact"})
+    cluster.create(topic, [[1, 2, 3]], {"cleanup.policy": "compact"})
     produce(cluster, topic, [{"key": "k", "value": "v"}])
     console.open(f"topics/{topic}")
     console.click("Add partitions")
