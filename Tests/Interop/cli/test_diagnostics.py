@@ -73,8 +73,9 @@ def test_log_levels_can_be_named_as_the_log_shows_them(tmp_path, level, code):
     assert needletail("start", tmp_path / "missing.properties", "--log-level", level).returncode == code
 
 
-def test_the_example_brokers_have_the_same_topic_defaults():
+def test_the_example_brokers_leave_replication_to_the_defaults():
     files = sorted((ROOT / "config").glob("cluster-*.properties"))
     assert len(files) == 4
     for file in files:
-        assert {"default.replication.factor=3", "min.insync.replicas=2"} <= set(file.read_text().splitlines())
+        keys = {line.partition("=")[0] for line in file.read_text().splitlines()}
+        assert "node.id" in keys and not keys & {"default.replication.factor", "min.insync.replicas"}
