@@ -69,7 +69,8 @@ struct RestoredPositionTests {
         try site.create("orders", [[1]], backedUp)
         try site.write("orders", numbered(10))
         try site.awaitPoint()
-        try site.restore("orders", as: "copy")
+        #expect(throws: (any Error).self) { try site.restore("orders", as: "copy") }
+        try site.restore("orders", as: "copy", at: site.points().map(\.timestamp).max())
         #expect(try committed("billing", site) == [:])
     }
 

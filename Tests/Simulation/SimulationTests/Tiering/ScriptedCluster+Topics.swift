@@ -173,11 +173,12 @@ extension ScriptedCluster {
     /// Runs `topic restore --positions`.
     /// - Returns: its warnings.
     @discardableResult
-    func restore(_ topic: String, as name: String? = nil, diesAt: Instant = .distantFuture) throws -> [String]
-    {
+    func restore(
+        _ topic: String, as name: String? = nil, at time: Int64? = nil, diesAt: Instant = .distantFuture
+    ) throws -> [String] {
         try command(diesAt: diesAt) { session in
             var restore = try TopicRestore(
-                of: topic, as: name ?? topic, at: nil, from: RestorePoints(session))
+                of: topic, as: name ?? topic, at: time, from: RestorePoints(session))
             let warnings: [String] = try restore.includePositions()
             return warnings + (try restore.run(progress: { _ in }, didSkip: { _ in })).map { "\($0): \($1)" }
         }
