@@ -18,7 +18,7 @@ package struct ContainerEnvironment {
 
     private var variables: EnvironmentVariables
 
-    /// What a broker starts with. Whoever runs a container chooses its volumes, and test containers have none.
+    /// The broker's properties at start. The operator chooses a container's volumes, and test containers have none.
     package var startProperties: Properties {
         var all: Properties = properties
         all.setDefault(StorageProperties.allowVolatile.name, "true")
