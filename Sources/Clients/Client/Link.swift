@@ -59,7 +59,7 @@ package struct Link: Sendable {
     package var waitingCount: Int { waiting.count - answered }
     package var waitingTokens: [Int] { waiting[answered...].map(\.token).filter { $0 != Self.greetingToken } }
     /// When the oldest request is overdue. Deadlines of one connection rise in practice, so the oldest decides.
-    package var deadline: Instant? { waiting[answered...].map(\.deadline).min() }
+    package var deadline: Instant? { waiting[answered...].lazy.map { $0.deadline }.min() }
 
     /// The connection is open: the frame to send first.
     package mutating func opened(deadline: Instant) -> [UInt8] {

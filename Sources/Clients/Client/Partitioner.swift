@@ -39,12 +39,12 @@ struct Partitioner {
 
     /// - Parameter queued: the number of unacknowledged batches in each partition.
     mutating func switchPartition(in topic: ClusterView.Topic, queued: [Int]) -> Int32 {
-        let led = topic.partitions.indices.filter { topic.partitions[$0].leader != .none }
-        let choices = led.isEmpty ? Array(topic.partitions.indices) : led
-        let top = 1 + choices.reduce(0) { max($0, queued[$1]) }
-        var draw = Int.random(in: 0..<choices.reduce(0) { $0 + top - queued[$1] }, using: &generator)
-        let chosen = choices.first {
-            draw -= top - queued[$0]
+        let hasLeaders = topic.partitions.indices.contains { topic.partitions[$0].leader != .none }
+        let top = 1 + queued.indices.reduce(0) { hasLeaders && topic.partitions[$1].leader == .none ? $0 : max($0, queued[$1]) }
+        func weight(_ index: Int) -> Int { hasLeaders && topic.partitions[index].leader == .none ? 0 : top - queued[index] }
+        var draw = Int.random(in: 0..<queued.indices.reduce(0) { $0 + weight($1) }, using: &generator)
+        let chosen = queued.indices.first {
+            draw -= weight($0)
             return draw < 0
         }!
         last.state = Sticky(partition: chosen)

@@ -7,10 +7,13 @@ package struct ProduceCall: ClientCall {
         package let index: Int32
         /// One finished batch.
         package let records: [UInt8]
+        /// Goes into the frame's copy of the batch, which is in the CPU's cache then.
+        package let stamp: BatchPatch.Stamp?
 
-        package init(index: Int32, records: [UInt8]) {
+        package init(index: Int32, records: [UInt8], stamp: BatchPatch.Stamp? = nil) {
             self.index = index
             self.records = records
+            self.stamp = stamp
         }
     }
     package struct Topic: Equatable, Sendable {
@@ -77,6 +80,7 @@ package struct ProduceCall: ClientCall {
             for part in topic.parts {
                 writeInt32(part.index, out, &at)
                 writeBytes(part.records, out, &at, flexible: flexible)
+                part.stamp?.write(to: UnsafeMutableRawBufferPointer(rebasing: out[at - part.records.count..<at]))
                 if flexible { writeUVarint(0, out, &at) }
             }
             if flexible { writeUVarint(0, out, &at) }

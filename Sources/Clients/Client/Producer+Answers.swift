@@ -6,9 +6,11 @@ extension Producer {
         guard let request = close(token) else { return }
         var refresh = false
         var positions: [TopicPartition: Int] = [:]
-        for position in answers.indices.reversed() { positions[answers[position].place] = position }
-        for (index, serial) in request.batches {
-            guard let answer = positions[lanes[index].place].map({ answers[$0] }) else {
+        for (position, (index, serial)) in request.batches.enumerated() {
+            // Brokers usually keep the order of the request.
+            let isInOrder = position < answers.count && answers[position].place == lanes[index].place
+            if !isInOrder, positions.isEmpty { for other in answers.indices.reversed() { positions[answers[other].place] = other } }
+            guard let answer = isInOrder ? answers[position] : positions[lanes[index].place].map({ answers[$0] }) else {
                 // The response names the topic by an id that the metadata has lost since.
                 settle(index, serial, .unreachable("no result for \(lanes[index].place)"), &effects, at: now)
                 continue
@@ -18,9 +20,9 @@ extension Producer {
                 lanes[index].isKnownToBroker = true
                 finish(index, serial, offset: answer.baseOffset, error: nil, &effects)
                 // A broker that has forgotten the producer lets this batch overtake the rest of a refused one.
-                while let rest = lanes[index].sealed.first, rest.serial < serial, rest.isRemainder {
+                while !lanes[index].sealed.isEmpty, lanes[index].sealed[0].serial < serial, lanes[index].sealed[0].isRemainder {
                     let error = ClientError.broker(.outOfOrderSequenceNumber, "its batch had an invalid record, and a later batch was stored first")
-                    finish(index, rest.serial, offset: -1, error: error, &effects)
+                    finish(index, lanes[index].sealed[0].serial, offset: -1, error: error, &effects)
                 }
             default:
                 if dropInvalidRecords(index, serial, answer, &effects) { continue }

@@ -8,17 +8,29 @@ extension Producer {
             return
         }
         var leaderless = false
-        var byBroker: [BrokerID: [Int]] = [:]
+        var byBroker: [(broker: BrokerID, lanes: [Int])] = []
+        var (name, topic): (String, ClusterView.Topic?) = ("", nil)
         for step in activeLanes.indices {
             let index = activeLanes[(firstLane + step) % activeLanes.count]
-            guard !lanes[index].sealed.isEmpty else { continue }
-            let leader = view[lanes[index].place]?.leader ?? .none
-            if leader == .none { leaderless = true } else { byBroker[leader, default: []].append(index) }
+            let lane = lanes[index]
+            guard !lane.sealed.isEmpty else { continue }
+            if lane.place.topic != name { (name, topic) = (lane.place.topic, view.topics[lane.place.topic]) }
+            let number = Int(lane.place.partition)
+            let leader = number < topic?.partitions.count ?? 0 ? topic!.partitions[number].leader : .none
+            if leader == .none {
+                leaderless = true
+            } else if let known = byBroker.indices.first(where: { byBroker[$0].broker == leader }) {
+                if !byBroker[known].lanes.isEmpty { byBroker[known].lanes.append(index) }
+            } else {
+                byBroker.append((leader, inFlightOf[leader, default: 0] < settings.inFlightMax ? [index] : []))
+            }
         }
         firstLane = (firstLane + 1) % lanes.count
-        for broker in byBroker.keys.sorted() {
+        byBroker.removeAll { $0.lanes.isEmpty }
+        if byBroker.count > 1 { byBroker.sort { $0.broker < $1.broker } }
+        for (broker, candidates) in byBroker {
             while inFlightOf[broker, default: 0] < settings.inFlightMax,
-                let call = nextCall(byBroker[broker]!, to: broker, view: view, at: now, &effects)
+                let call = nextCall(candidates, to: broker, view: view, at: now, &effects)
             {
                 effects.append(call)
             }
@@ -28,8 +40,8 @@ extension Producer {
 
     /// A batch keeps growing while an earlier one waits, since it could not be sent anyway.
     private func lingerEnd(of index: Int) -> Instant {
-        guard lanes[index].sealed.isEmpty, let openedAt = lanes[index].open?.openedAt else { return .distantFuture }
-        return openedAt.adding(milliseconds: settings.lingerMs)
+        let lane = lanes[index]
+        return lane.sealed.isEmpty && lane.openBytes > 0 ? lane.openedAt.adding(milliseconds: settings.lingerMs) : .distantFuture
     }
 
     /// Without idempotence two batches of a partition in flight could be swapped by a retry: then only one at a time.
@@ -44,6 +56,7 @@ extension Producer {
         var topics: [ProduceCall.Topic] = []
         var batches: [(lane: Int, serial: Int)] = []
         var bytes = 0
+        batches.reserveCapacity(candidates.count)
         for index in candidates {
             if lingerEnd(of: index) <= now { seal(index) }
             guard maySend(index, behind: bytes, at: now) else { continue }
@@ -51,7 +64,8 @@ extension Producer {
             let batch = takeFirst(index)
             bytes += batch.bytes.count
             batches.append((index, batch.serial))
-            let part = ProduceCall.Part(index: place.partition, records: batch.bytes)
+            let stamp: BatchPatch.Stamp? = if case .given(let id, let epoch) = identity { .init(producerID: id, epoch: epoch, sequence: batch.sequence) } else { nil }
+            let part = ProduceCall.Part(index: place.partition, records: batch.bytes, stamp: stamp)
             if let at = topics.firstIndex(where: { $0.name == place.topic }) {
                 topics[at].parts.append(part)
             } else {
@@ -72,12 +86,12 @@ extension Producer {
 
     private func maySend(_ index: Int, behind bytes: Int, at now: Instant) -> Bool {
         let lane = lanes[index]
-        guard let first = lane.sealed.first, (lane.notBefore ?? now) <= now,
+        guard !lane.sealed.isEmpty, (lane.notBefore ?? now) <= now,
             lane.inFlight.count < lane.inFlightMax(laneInFlightMax)
         else { return false }
         if writable?.contains(lane.place) == false { return false }
         if settings.awaitsFirstAcknowledgement, !lane.isKnownToBroker, !lane.inFlight.isEmpty { return false }
-        return bytes == 0 || bytes + first.bytes.count <= settings.requestBytesMax
+        return bytes == 0 || bytes + lane.sealed[0].bytes.count <= settings.requestBytesMax
     }
 
     /// Moves a lane's first sealed batch into flight; gives it its sequence when it is sent for the first time.
@@ -90,10 +104,9 @@ extension Producer {
         }
         lanes[index].notBefore = nil
         batch.tries += 1
-        if case .given(let id, let epoch) = identity, batch.sequence < 0 {
+        if case .given = identity, batch.sequence < 0 {
             batch.sequence = lanes[index].nextSequence
             lanes[index].nextSequence = BatchPatch.advance(batch.sequence, by: batch.recordCount)
-            BatchPatch.setProducer(&batch.bytes, id: id, epoch: epoch, sequence: batch.sequence)
         }
         lanes[index].inFlight.append(batch)
         return batch

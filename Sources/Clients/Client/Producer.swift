@@ -114,6 +114,10 @@ package struct Producer {
     private var partitioner: Partitioner
     /// Records without a key stay in one lane for a while, which spares hashing the name.
     private var lastLane: Int = 0
+    /// The builder of the last sealed batch, whose memory is still in the CPU's cache.
+    private var spare: BatchBuilder?
+    private var spareBytes: Int = 0
+    private let scratch: CodecScratch = CodecScratch()
 
     package init(_ settings: Settings) {
         invariant(settings.acks != 0 || !settings.isIdempotent, "idempotence needs acks=all")
@@ -134,19 +138,25 @@ package struct Producer {
     package mutating func append(
         _ record: RecordToSend, to name: String, id: Int, view: ClusterView, at now: Instant
     ) -> Admission {
-        guard let topic = view.topics[name], !topic.partitions.isEmpty else { return .unknownPlace }
+        guard let topic = view.topics[name] else { return .unknownPlace }
+        return append(record, to: name, topic, id: id, at: now)
+    }
+
+    /// The same for an owner that has looked the topic up.
+    package mutating func append(
+        _ record: RecordToSend, to name: String, _ topic: ClusterView.Topic, id: Int, at now: Instant
+    ) -> Admission {
+        if topic.partitions.isEmpty { return .unknownPlace }
         let bytes = (record.key?.count ?? 0) + (record.value?.count ?? 0) + 70
         guard bufferedBytes == 0 || bufferedBytes + bytes <= settings.bufferBytesMax else { return .full }
         let number =
             record.partition ?? record.key.map { partition(ofKey: $0, count: topic.partitions.count) } ?? stickyPartition(of: name, topic, bytes: bytes)
         guard topic.partitions.indices.contains(Int(number)) else { return .unknownPlace }
-        let index = lane(of: TopicPartition(topic: name, partition: number))
-        if lanes[index].isEmpty { activeLanes.append(index) }
-        // One that does not fit closes the batch before it; one too large for any batch goes alone.
-        if lanes[index].openBytes + bytes > settings.batchBytes {
-            seal(index)
-        }
+        let index = lane(of: name, number)
         let lane = lanes[index]
+        if lane.isEmpty { activeLanes.append(index) }
+        // One that does not fit closes the batch before it; one too large for any batch goes alone.
+        if lane.openBytes + bytes > settings.batchBytes { seal(index) }
         if lane.openBytes == 0 { needsStep = true }
         let added = lane.append(record, id: id, make: { makeBuilder(capacity: lane.lastBatchBytes + 1024) }, at: now)
         bufferedBytes += added
@@ -154,29 +164,46 @@ package struct Producer {
         return .accepted
     }
 
+    /// Takes in a finished batch without keys, whose records all report the same id. A load generator can repeat one.
+    package mutating func append(
+        batch bytes: [UInt8], recordCount: Int, to name: String, _ topic: ClusterView.Topic, id: Int, at now: Instant
+    ) -> Admission {
+        guard bufferedBytes == 0 || bufferedBytes + bytes.count <= settings.bufferBytesMax else { return .full }
+        let index = lane(of: name, stickyPartition(of: name, topic, bytes: max(bytes.count, settings.batchBytes)))
+        if lanes[index].isEmpty { activeLanes.append(index) }
+        lanes[index].add(bytes, ids: Array(repeating: id, count: recordCount), createdAt: now)
+        bufferedBytes += bytes.count
+        needsStep = true
+        return .accepted
+    }
+
     /// Chooses the partition of the next record without a key, for an owner that must know it before `append`.
     package mutating func stickyPartition(of name: String, _ topic: ClusterView.Topic, bytes: Int) -> Int32 {
         defer { partitioner.count(bytes) }
         if let number = partitioner.current(of: name, topic) {
-            let index = lane(of: TopicPartition(topic: name, partition: number))
+            let index = lane(of: name, number)
             if lanes[index].openBytes + bytes > settings.batchBytes { seal(index) }
             if lanes[index].openBytes > 0 || !partitioner.isDueAfterBatch { return number }
         }
         var queued = [Int](repeating: 0, count: topic.partitions.count)
-        for lane in activeLanes.map({ lanes[$0] }) where lane.place.topic == name && lane.place.partition < queued.count {
+        for index in activeLanes {
+            let lane = lanes[index]
+            guard lane.place.topic == name, lane.place.partition < queued.count else { continue }
             queued[Int(lane.place.partition)] = lane.sealed.count + lane.inFlight.count
         }
         return partitioner.switchPartition(in: topic, queued: queued)
     }
 
-    private func makeBuilder(capacity: Int) -> BatchBuilder {
+    private mutating func makeBuilder(capacity: Int) -> BatchBuilder {
+        if let builder = spare.take(), spareBytes <= 2 * capacity { return builder }
         var builder = BatchBuilder(codec: settings.codec, level: settings.level, capacity: min(capacity, settings.batchBytes))
         builder.isTransactional = settings.transaction != nil
         return builder
     }
 
-    private mutating func lane(of place: TopicPartition) -> Int {
-        if lastLane < lanes.count, lanes[lastLane].place == place { return lastLane }
+    private mutating func lane(of name: String, _ number: Int32) -> Int {
+        if lastLane < lanes.count, lanes[lastLane].place.partition == number, lanes[lastLane].place.topic == name { return lastLane }
+        let place = TopicPartition(topic: name, partition: number)
         if let index = laneOf[place] {
             lastLane = index
             return index
@@ -188,10 +215,12 @@ package struct Producer {
 
     /// The buffer counts what a batch really takes once it is compressed.
     mutating func seal(_ index: Int) {
-        guard let size = lanes[index].open?.builder.sizeInBytes else { return }
-        (bufferedBytes, needsStep) = (bufferedBytes - size, true)
-        lanes[index].seal()
-        bufferedBytes += lanes[index].sealed.last!.bytes.count
+        let (lane, size) = (lanes[index], lanes[index].openBytes)
+        if size == 0 { return }
+        spare = lane.seal(scratch: scratch)
+        spareBytes = size
+        needsStep = true
+        bufferedBytes += lane.sealed[lane.sealed.count - 1].bytes.count - size
     }
 
     package mutating func step(_ event: Event, view: ClusterView, at now: Instant) -> [Effect] {

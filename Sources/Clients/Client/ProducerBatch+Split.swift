@@ -22,12 +22,7 @@ extension ProducerLane.Batch {
     func part(_ positions: [Int], after count: Int, codec: Codec, level: Int32?) -> ProducerLane.Batch {
         var (builder, wanted) = (BatchBuilder(codec: codec, level: level), positions[...])
         do throws(RecordError) {
-            let header = try BatchHeader(bytes.span.bytes, at: 0)
-            builder.isTransactional = header.isTransactional
-            if sequence >= 0 {
-                (builder.producerID, builder.producerEpoch) = (header.producerID, header.producerEpoch)
-                builder.baseSequence = BatchPatch.advance(sequence, by: Int32(count))
-            }
+            builder.isTransactional = try BatchHeader(bytes.span.bytes, at: 0).isTransactional
             let chunk = FetchedChunk(
                 place: TopicPartition(topic: "", partition: 0), bytes: bytes, from: 0, before: nil,
                 highWatermark: 0)
@@ -44,7 +39,8 @@ extension ProducerLane.Batch {
         return ProducerLane.Batch(
             serial: serial + count, bytes: builder.finish(), ids: positions.map { ids[$0] },
             createdAt: createdAt,
-            sequence: builder.baseSequence, tries: tries, isInDoubt: isInDoubt, lastError: lastError)
+            sequence: sequence < 0 ? -1 : BatchPatch.advance(sequence, by: Int32(count)), tries: tries,
+            isInDoubt: isInDoubt, lastError: lastError)
     }
 
     @_optimize(none)

@@ -9,7 +9,7 @@ final class ProducerLane {
     struct Batch: Sendable {
         /// The number of records before this batch, which leaves serials for the parts of a split batch.
         let serial: Int
-        var bytes: [UInt8]
+        let bytes: [UInt8]
         let ids: [Int]
         let createdAt: Instant
         /// -1 until first sent by an idempotent producer; then fixed, so that the broker can tell it is the same.
@@ -27,7 +27,6 @@ final class ProducerLane {
     struct Open: Sendable {
         var builder: BatchBuilder
         var ids: [Int] = []
-        let openedAt: Instant
     }
 
     let place: TopicPartition
@@ -42,8 +41,10 @@ final class ProducerLane {
     /// The size of the smallest batch of several records that the broker rejected as too large.
     var rejectedBytes = Int.max
     private(set) var lastBatchBytes: Int = 0
+    private var lastRecordCount: Int = 0
     /// The size of the open batch, or 0. Reading it through `open` would copy the builder.
     private(set) var openBytes: Int = 0
+    private(set) var openedAt: Instant = .distantFuture
     private var nextSerial = 0
 
     init(place: TopicPartition) { self.place = place }
@@ -55,23 +56,31 @@ final class ProducerLane {
     /// - Returns: how many bytes more are held.
     func append(_ record: RecordToSend, id: Int, make: () -> BatchBuilder, at now: Instant) -> Int {
         let before = openBytes
-        if before == 0 { open = Open(builder: make(), openedAt: now) }
+        if before == 0 {
+            open = Open(builder: make())
+            openedAt = now
+            open!.ids.reserveCapacity(lastRecordCount)
+        }
         open!.builder.append(
             timestamp: record.timestamp.milliseconds, key: record.key, value: record.value,
-            headers: record.headers.map { (key: $0.keyBytes, value: $0.value) })
+            headers: record.headers.isEmpty ? [] : record.headers.map { (key: $0.keyBytes, value: $0.value) })
         open!.ids.append(id)
         openBytes = open!.builder.sizeInBytes
         return openBytes - before
     }
 
-    func seal() {
-        guard var closing = open.take() else { return }
-        (lastBatchBytes, openBytes) = (openBytes, 0)
-        sealed.append(
-            Batch(
-                serial: nextSerial, bytes: closing.builder.finish(baseOffset: 0), ids: closing.ids,
-                createdAt: closing.openedAt))
-        nextSerial += closing.ids.count
+    /// - Returns: the builder, for another batch.
+    func seal(scratch: CodecScratch) -> BatchBuilder? {
+        guard var closing = open.take() else { return nil }
+        (lastBatchBytes, lastRecordCount, openBytes) = (openBytes, closing.ids.count, 0)
+        add(closing.builder.finish(scratch: scratch), ids: closing.ids, createdAt: openedAt)
+        return closing.builder
+    }
+
+    func add(_ bytes: [UInt8], ids: [Int], createdAt: Instant) {
+        invariant(openBytes == 0, "a batch would overtake the open one")
+        sealed.append(Batch(serial: nextSerial, bytes: bytes, ids: ids, createdAt: createdAt))
+        nextSerial += ids.count
     }
 
     /// Back into the queue, at its old place.
@@ -83,7 +92,7 @@ final class ProducerLane {
     /// How many batches may be in flight: one while anything is sent for the second time, since later batches
     /// must not overtake it.
     func inFlightMax(_ usual: Int) -> Int {
-        let retries = sealed.first.map { $0.tries > 0 } == true || inFlight.contains { $0.tries > 1 }
+        let retries = !sealed.isEmpty && sealed[0].tries > 0 || inFlight.indices.contains { inFlight[$0].tries > 1 }
         return retries ? 1 : usual
     }
 }

@@ -16,7 +16,8 @@ struct SilenceDetector: Sendable {
 
     /// Nil while no response is expected.
     func nextCheck(of links: Dictionary<LinkID, Link>.Values) -> Instant? {
-        links.lazy.compactMap(\.silentFrom).min().map { max($0, checksNotBefore) }
+        let first: Instant = links.reduce(.distantFuture) { min($0, $1.silentFrom ?? .distantFuture) }
+        return first == .distantFuture ? nil : max(first, checksNotBefore)
     }
 
     mutating func didCheck(at now: Instant) -> Instant {

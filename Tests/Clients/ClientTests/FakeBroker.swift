@@ -192,3 +192,12 @@ struct FakeBroker {
         return response
     }
 }
+
+extension ProduceCall.Part {
+    /// The batch as it is in the frame.
+    var stampedRecords: [UInt8] {
+        var bytes = records
+        bytes.withUnsafeMutableBytes { stamp?.write(to: $0) }
+        return bytes
+    }
+}

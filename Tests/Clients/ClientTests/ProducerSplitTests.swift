@@ -77,10 +77,10 @@ struct ProducerSplitTests {
                     lastProducerID += 1
                     events.append(.producerID(lastProducerID, epoch: 0))
                 case .produce(let call, _, let token):
-                    let invalid = try partition.invalidRecords(in: call.topics[0].parts[0].records)
+                    let invalid = try partition.invalidRecords(in: call.topics[0].parts[0].stampedRecords)
                     let error =
                         try !invalid.isEmpty
-                        ? .invalidRecord : partition.append(call.topics[0].parts[0].records)
+                        ? .invalidRecord : partition.append(call.topics[0].parts[0].stampedRecords)
                     let isLost = !hasOversized && Int.random(in: 0..<5, using: &chance) == 0
                     let answer = Producer.Answer(
                         place: place, error: error, baseOffset: 0, invalidRecords: invalid)

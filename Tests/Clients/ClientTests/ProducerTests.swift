@@ -51,10 +51,11 @@ final class ProducerTests {
                 case .produce(let call, _, let token):
                     tokens.append(token)
                     for part in call.topics.flatMap(\.parts) {
-                        let header = try? BatchHeader(part.records.span.bytes, at: 0)
+                        let batch = part.stampedRecords
+                        let header = try? BatchHeader(batch.span.bytes, at: 0)
                         sequences.append(header?.baseSequence ?? -9)
                         #expect(
-                            header.map { batchChecksumHolds(part.records.span.bytes, header: $0) } == true)
+                            header.map { batchChecksumHolds(batch.span.bytes, header: $0) } == true)
                     }
                 case .refreshMetadata: refreshes = true
                 case .report(let report):
@@ -64,6 +65,21 @@ final class ProducerTests {
                 }
             }
         }
+    }
+
+    @Test func `a repeated batch gets a new sequence each time, and follows the open batch`() throws {
+        _ = step(.producerID(7, epoch: 0), at: 0)
+        append(1, bytes: 1)
+        var builder = BatchBuilder()
+        for _ in 0..<3 { builder.append(timestamp: 5, key: nil, value: [1]) }
+        let (batch, topic) = (builder.finish(), try #require(view.topics["t"]))
+        for id in 2...3 {
+            #expect(producer.append(batch: batch, recordCount: 3, to: "t", topic, id: id, at: at(0)) == .accepted)
+        }
+        let sent = step(.woke, at: 0)
+        #expect(sent.sequences == [0, 1, 4])
+        #expect(sent.tokens.flatMap { step(.answered(token: $0, answer(.none)), at: 1).ids } == [[1], [2, 2, 2], [3, 3, 3]])
+        #expect(producer.isEmpty && producer.bufferedBytes == 0)
     }
 
     @Test func `a batch grows past its linger while an earlier one waits`() {
