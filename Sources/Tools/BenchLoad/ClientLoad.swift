@@ -5,12 +5,13 @@ package import Vocabulary
 /// One producer of a bench that sends as the clients that people have: records are handed in one by one, gathered in a buffer, and leave
 /// in batches, one for each partition in a request to their broker. Its settings are those of Apache Kafka's Java client.
 package final class ClientLoad: ProducingLoad {
-    /// A record that the producer holds. Its id is its index in `pending`.
+    /// A record or a repeated batch that the producer holds. Its id is its index in `pending`.
     private struct Pending {
         let due: Instant
         let sent: Instant
         let stream: RecordStream
         let sequence: Int
+        var recordsLeft: Int = 1
     }
 
     private var client: ProducerClient
@@ -20,19 +21,26 @@ package final class ClientLoad: ProducingLoad {
     /// Indexes into the plan's topics.
     private let topics: Range<Int>
     private let values: [[UInt8]]
+    /// Set if records need no key, stamp or schedule, so that whole batches can be repeated.
+    private let template: BatchTemplate?
     private var chance: SeededGenerator
     private var pending: [Pending] = []
     private var freeIDs: [Int] = []
     /// The next number in each stream, by topic and partition.
     private var sequences: [[Int]]
     private var accepted = 0
+    private var finished: Int = 0
     private let limit: Int
     private var schedule: SendSchedule?
     private var isSendingNew = false
     private var stoppedAt: Instant?
     private var isFlushed = false
+    /// A record was refused, and no response has come and no batch has ended since.
+    private var isFull: Bool = false
     /// Requests that go out one by one, a system call each, as from that client's network thread.
-    private var unsent: [LinkEffect] = []
+    private var unsent: ArraySlice<LinkEffect> = []
+    /// When the client wants its next step. This load's own wake-ups need none.
+    private var clientDue: Instant = Instant(nanoseconds: .min)
 
     package init(_ plan: ProducePlan, index: Int, values: [[UInt8]], cluster: Cluster.Settings, meter: BenchMeter) {
         (self.plan, self.index, self.values, self.meter) = (plan, index, values, meter)
@@ -41,6 +49,8 @@ package final class ClientLoad: ProducingLoad {
         let own = index % plan.topics.count
         topics = plan.spreadsProducers ? own..<own + 1 : plan.topics.indices
         sequences = topics.map { _ in [] }
+        let repeats = plan.keys == 0 && !plan.stampsTimes && plan.recordsPerSecond == nil && topics.count == 1
+        template = repeats ? BatchTemplate(plan, using: &chance) : nil
         var settings = plan.settings
         (settings.seed, settings.awaitsFirstAcknowledgement) = (UInt64(index) + 1, settings.isIdempotent)
         settings.allowsReordering = true
@@ -57,9 +67,9 @@ package final class ClientLoad: ProducingLoad {
         }
     }
 
-    package var isDone: Bool { hasSentAll && pending.count == freeIDs.count && !(isSendingNew && cluster.hasUnconfirmedSends) }
+    package var isDone: Bool { hasSentAll && finished == accepted && !(isSendingNew && cluster.hasUnconfirmedSends) }
     package var scheduledCount: Int { accepted + (stoppedAt.map(due) ?? 0) }
-    package var unfinishedCount: Int { pending.count - freeIDs.count + (stoppedAt.map(due) ?? 0) }
+    package var unfinishedCount: Int { accepted - finished + (stoppedAt.map(due) ?? 0) }
     private var hasSentAll: Bool { accepted == limit || stoppedAt.map { !isSendingNew || due(at: $0) == 0 } == true }
 
     package func start(at now: Instant) {
@@ -75,70 +85,81 @@ package final class ClientLoad: ProducingLoad {
     package func stop(at now: Instant) { stoppedAt = now }
 
     package func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
-        // A wake-up that only sends the next request needs no step.
-        var isSendingOnly = false
-        if case .woke = event { isSendingOnly = unsent.count { if case .send = $0 { true } else { false } } > 1 }
-        if isSendingOnly { collect(at: now) } else { unsent += proceed(client.step(event, at: now), at: now) }
+        if case .woke = event, now < clientDue {} else { step(client: event, at: now) }
+        collect(at: now)
+        // What is ready goes out first, and responses are read in between: that client hands records in on another thread.
+        let isSending = unsent.contains { if case .send = $0 { true } else { false } }
+        var due: Instant = isSendingNew ? proceed(at: now, handsIn: !isSending) : .distantFuture
         var next: [LinkEffect] = []
-        while let effect = unsent.first {
-            unsent.removeFirst()
+        while let effect = unsent.popFirst() {
             next.append(effect)
             if case .send = effect { break }
         }
-        return unsent.isEmpty ? next : next + [.wake(at: now)]
+        if unsent.isEmpty { unsent = [] } else { due = now }
+        next.append(.wake(at: min(due, clientDue)))
+        return next
     }
 
     package func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
-        unsent += client.receive(frame, on: link, at: now)
+        queue(client.receive(frame, on: link, at: now))
+        isFull = false
         collect(at: now)
         return [.wake(at: now)]
     }
 
+    private func step(client event: LinkEvent, at now: Instant) {
+        clientDue = .distantFuture
+        queue(client.step(event, at: now))
+    }
+
+    private func queue(_ effects: [LinkEffect]) {
+        for effect in effects {
+            if case .wake(let time) = effect { clientDue = min(clientDue, time) } else { unsent.append(effect) }
+        }
+    }
+
     // MARK: - Records
 
-    private func proceed(_ effects: [LinkEffect], at now: Instant) -> [LinkEffect] {
-        var effects = effects
-        collect(at: now)
-        guard isSendingNew else { return effects }
-        // What is ready goes out first, and answers are looked at between: that client hands records in on another thread.
-        let isSending = (unsent + effects).contains { if case .send = $0 { true } else { false } }
-        if !isSending {
-            let before = accepted
-            handIn(at: now)
-            if client.producer.needsStep { effects += client.step(.woke, at: now) }
-            // A full buffer is tried again when responses come.
-            if accepted > before, due(at: now) > 0 { effects.append(.wake(at: now)) }
-        } else if due(at: now) > 0 {
-            effects.append(.wake(at: now))
-        }
+    /// - Returns: when more records are due. A full buffer is tried again when responses come.
+    private func proceed(at now: Instant, handsIn: Bool) -> Instant {
+        if handsIn, !isFull { isFull = !handIn(at: now) }
+        if client.producer.needsStep { step(client: .woke, at: now) }
         if hasSentAll, !isFlushed || cluster.hasUnconfirmedSends {
             isFlushed = true
-            effects += client.flush(at: now)
+            queue(client.flush(at: now))
         }
         // With acks=0, sending finishes a batch.
         collect(at: now)
-        if let schedule, !hasSentAll, due(at: now) == 0 {
-            // At a high rate, a wake for each record would keep the loop spinning. Records that linger can wait a little.
-            let earliest = Instant(nanoseconds: now.nanoseconds + (plan.settings.lingerMs > 0 ? 500_000 : 0))
-            effects.append(.wake(at: max(earliest, schedule.time(of: accepted))))
-        }
-        return effects
+        if !isFull, due(at: now) > 0 { return now }
+        guard let schedule, !hasSentAll, !isFull else { return .distantFuture }
+        // At a high rate, a wake for each record would keep the loop spinning. Records that linger can wait a little.
+        return max(Instant(nanoseconds: now.nanoseconds + (plan.settings.lingerMs > 0 ? 500_000 : 0)), schedule.time(of: accepted))
     }
 
-    /// Appends about one batch, so that responses and other clients do not wait long.
-    private func handIn(at now: Instant) {
-        let perBatch = min(plan.settings.batchBytes, 64 << 10) / (plan.bytesPerRecord + 8)
-        let count = min(due(at: now), max(16, perBatch, client.producer.activePartitionCount))
+    /// Appends about one request's records, so that responses and other clients do not wait long.
+    /// - Returns: false if the producer refused one.
+    private func handIn(at now: Instant) -> Bool {
+        let count = min(due(at: now), max(16, Self.handInBytes / (plan.bytesPerRecord + 8), client.producer.activePartitionCount))
+        if count == 0 { return true }
+        if let template, due(at: now) >= template.recordCount, let topic = client.cluster.view.topics[plan.topics[topics.lowerBound]], !topic.partitions.isEmpty {
+            return handIn(template, to: topic, at: now)
+        }
         var record = RecordToSend(value: [], timestamp: wallClock())
         if plan.stampsHeader {
             record.headers = [.init(keyBytes: RecordStamp.headerKey, value: [UInt8](repeating: 0, count: RecordStamp.byteCount))]
         }
-        var metadata: ClusterView.Topic?
+        var (own, name, metadata): (Int, String, ClusterView.Topic?) = (-1, "", nil)
         for _ in 0..<count {
-            let own = accepted % topics.count
-            let name = plan.topics[topics.lowerBound + own]
-            if metadata == nil || topics.count > 1 { metadata = client.cluster.view.topics[name] }
-            guard let metadata, !metadata.partitions.isEmpty else { return client.cluster.refresh() }
+            if own < 0 || topics.count > 1 {
+                own = accepted % topics.count
+                name = plan.topics[topics.lowerBound + own]
+                metadata = client.cluster.view.topics[name]
+            }
+            guard let metadata, !metadata.partitions.isEmpty else {
+                client.cluster.refresh()
+                step(client: .woke, at: now)
+                return false
+            }
             if plan.keys > 0 { record.key = nextKey() }
             let number =
                 record.key.map { partition(ofKey: $0, count: metadata.partitions.count) }
@@ -149,13 +170,30 @@ package final class ClientLoad: ProducingLoad {
                 due: schedule?.time(of: accepted) ?? now, sent: now,
                 stream: RecordStream(producer: index, topic: topics.lowerBound + own, partition: number), sequence: sequences[own][Int(number)])
             fill(&record, for: entry)
-            guard client.append(record, to: name, id: freeIDs.last ?? pending.count, at: now) == .accepted else { return }
-            if let id = freeIDs.popLast() { pending[id] = entry } else { pending.append(entry) }
+            guard client.producer.append(record, to: name, metadata, id: freeIDs.last ?? pending.count, at: now) == .accepted else { return false }
+            add(entry)
             sequences[own][Int(number)] += 1
-            accepted += 1
         }
+        return true
     }
 
+    private func handIn(_ template: BatchTemplate, to topic: ClusterView.Topic, at now: Instant) -> Bool {
+        let (name, count) = (plan.topics[topics.lowerBound], template.recordCount)
+        let batch = template.batch(count, .init(time: wallClock()), lane: 0, keys: [], using: &chance) { _ in invariantFailed("a repeated batch has no stamps") }
+        let stream = RecordStream(producer: index, topic: topics.lowerBound, partition: 0)
+        for _ in 0..<min(due(at: now) / count, max(1, Self.handInBytes / plan.settings.batchBytes)) {
+            guard client.producer.append(batch: batch, recordCount: count, to: name, topic, id: freeIDs.last ?? pending.count, at: now) == .accepted else { return false }
+            add(Pending(due: now, sent: now, stream: stream, sequence: 0, recordsLeft: count))
+        }
+        return true
+    }
+
+    private func add(_ entry: Pending) {
+        if let id = freeIDs.popLast() { pending[id] = entry } else { pending.append(entry) }
+        accepted += entry.recordsLeft
+    }
+
+    private static let handInBytes: Int = 96 << 10
     /// What `Producer` allows for a record besides its key and value.
     private static let recordOverhead = 70
 
@@ -188,9 +226,14 @@ package final class ClientLoad: ProducingLoad {
     private func collect(at now: Instant) {
         meter.throttledCount += client.takeThrottledCount()
         for report in client.takeReports() {
+            isFull = false
             meter.produced.requests += 1
             if let error = report.error { meter.didFail(report.ids.count, "\(error)") } else { acknowledge(report, at: now) }
-            freeIDs += report.ids
+            finished += report.ids.count
+            for id in report.ids {
+                pending[id].recordsLeft -= 1
+                if pending[id].recordsLeft == 0 { freeIDs.append(id) }
+            }
         }
     }
 
@@ -203,7 +246,7 @@ package final class ClientLoad: ProducingLoad {
             let first = pending[ids[at]]
             var count = 1
             while at + count < ids.count, case let next = pending[ids[at + count]], next.sent == first.sent,
-                next.due - first.due < 10_000, next.sequence == first.sequence + count
+                next.due - first.due < 10_000, !plan.stampsTimes || next.sequence == first.sequence + count
             { count += 1 }
             at += count
             meter.timeAcknowledgement(due: first.due, sent: first.sent, count: count, at: now)
