@@ -2,6 +2,7 @@ package import ArgumentParser
 import BenchLoad
 import Client
 import CommandSupport
+import JSONValues
 
 /// `needletail bench`: load for any Kafka-compatible broker, and what it cost.
 package struct BenchCommand: ParsableCommand {
@@ -117,9 +118,19 @@ struct BenchEndToEnd: ParsableCommand {
     @OptionGroup(title: "Run") var timing: BenchTiming
     @OptionGroup(title: "Report") var reporting: BenchReporting
     @OptionGroup(title: "Several machines") var generator: GeneratorOptions
+    @Option(help: "Read with this many consumer groups of --consumers members. Each group reads every record.") var groups: Int?
+
+    func validate() throws {
+        if let groups, !(1...1000).contains(groups) { throw ValidationError("--groups must be between 1 and 1000.") }
+        if groups != nil, consuming.verify { throw ValidationError("Consumer groups always verify checksums; leave out --verify.") }
+    }
 
     func run() throws {
         var workload = Workload(topics, producing, consuming, phases: timing.phases())
+        if let groups {
+            workload.readers = .groups(consuming.groupPlan(subscriptions: groups))
+            workload.options.append(("groups", .int(Int64(groups))))
+        }
         (workload.plan.recordCount, workload.share) = (timing.records, generator.share)
         try workload.run(connection, reporting).report(reporting)
     }

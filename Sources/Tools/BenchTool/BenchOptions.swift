@@ -15,8 +15,8 @@ struct BenchProducing: ParsableArguments {
     @Flag(help: "Use idempotent producers.") var idempotent = false
     @Flag(
         help: """
-            Imitate the defaults of Kafka's Java producer: idempotent, records appended one at a time, 16 \
-            KiB batches, one batch per partition in each request.
+            Imitate the defaults of Kafka's Java producer: idempotent, 16 KiB batches, one batch per \
+            partition in each request.
             """)
     var likeClient = false
     @Option(help: "Batch size before compression. (default: 256KiB, or 16KiB with --like-client)") var batchBytes: ByteSize?
@@ -86,6 +86,14 @@ struct BenchConsuming: ParsableArguments {
 
     func validate() throws {
         if consumers < 1 { throw ValidationError("--consumers must be at least 1.") }
+    }
+
+    func groupPlan(subscriptions: Int) -> GroupPlan {
+        var plan = GroupPlan(subscriptions: subscriptions, members: consumers)
+        plan.fetch.fetchBytesMax = Int32(clamping: fetchBytes.bytes)
+        plan.fetch.partitionBytesMax = Int32(clamping: partitionBytes.bytes)
+        (plan.fetch.minBytes, plan.fetch.maxWaitMs) = (fetchMinBytes, fetchWaitMs)
+        return plan
     }
 
     var described: Described {

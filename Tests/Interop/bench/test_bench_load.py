@@ -30,6 +30,19 @@ def test_many_producers_with_many_keys_deliver_every_record(broker: Broker, topi
     assert result["latencyMs"]["of"] == "end to end" and result["latencyMs"]["count"] > 0
 
 
+def test_each_group_reads_every_record(broker: Broker, topic: str) -> None:
+    result, _ = bench(broker, topic, "end-to-end --like-client --groups 3 --consumers 2 --partitions 4 --records 2000")
+    assert result["recordsAcknowledged"] == 2000 and result["recordsReadInAll"] == 6000
+
+
+def test_repeated_batches_hold_exactly_the_requested_records(broker: Broker, topic: str) -> None:
+    result, _ = bench(broker, topic, "produce --like-client --producers 3 --partitions 4 --records 10001")
+    read = ["kcat", "-b", broker.bootstrap, "-C", "-t", topic, "-e", "-q", "-X", "check.crcs=true", "-f", "%p %S\n"]
+    records = subprocess.check_output(read, timeout=60, text=True).splitlines()
+    assert result["recordsAcknowledged"] == len(records) == 10001
+    assert set(records) == {f"{partition} 1024" for partition in range(4)}
+
+
 @pytest.mark.parametrize("workload", ["produce", "produce --compression lz4", "end-to-end --compression lz4"])
 def test_prebuilt_batches_carry_the_keys_of_their_partition(broker: Broker, topic: str, workload: str) -> None:
     load = "--producers 2 --keys 1000 --partitions 3 --records 600 --record-size 8 --batch-bytes 1KiB"
