@@ -1,3 +1,4 @@
+import Glibc
 import Synchronization
 import Vocabulary
 
@@ -6,12 +7,15 @@ import Vocabulary
 /// Space is reserved under the journal's lock, and filled outside it. Reservations do not overlap, and the buffer is finished only
 /// after the last one has ended.
 final class JournalBuffer: @unchecked Sendable {
+    private static let smallBytesMax: Int = 256 << 10
+    private static let hugePageBytes: Int = 2 << 20
+
     private var memory: UnsafeMutableRawBufferPointer
     private(set) var count = JournalFormat.writeHeaderBytes
     /// Memory that the buffer has outgrown. Other threads may still be filling it, so `finish` moves its bytes.
     private var outgrown: [(memory: UnsafeMutableRawBufferPointer, count: Int)] = []
     private let openReservations = Atomic(0)
-    /// Consecutive writes that a quarter of the memory would have held.
+    /// Consecutive writes that a sixteenth of the memory would have held.
     private var smallWrites = 0
     /// The zeros of the last write's padding. A write of a similar size leaves most of them in place.
     private var zeros: Range<Int> = 0..<0
@@ -26,10 +30,15 @@ final class JournalBuffer: @unchecked Sendable {
     var isEmpty: Bool { count == JournalFormat.writeHeaderBytes }
     var isFilled: Bool { openReservations.load(ordering: .sequentiallyConsistent) == 0 }
     /// A large buffer is kept while it is needed, because new pages cost more than the copy into them.
-    var isWorthKeeping: Bool { memory.count <= 1 << 20 || smallWrites < 64 }
+    var isWorthKeeping: Bool { memory.count <= Self.smallBytesMax || smallWrites < 64 }
 
+    /// A large buffer gets huge pages, which the kernel pins at once, and passes to the device in one piece.
     private static func allocate(_ count: Int) -> UnsafeMutableRawBufferPointer {
-        .allocate(byteCount: count, alignment: JournalFormat.blockBytes)
+        guard count > smallBytesMax else { return .allocate(byteCount: count, alignment: JournalFormat.blockBytes) }
+        let pages = (count + hugePageBytes - 1) / hugePageBytes
+        let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: pages * hugePageBytes, alignment: hugePageBytes)
+        _ = madvise(memory.baseAddress, memory.count, MADV_HUGEPAGE)
+        return memory
     }
 
     /// - Returns: memory that the caller must fill, and then call `endReservation`.
@@ -61,7 +70,7 @@ final class JournalBuffer: @unchecked Sendable {
     /// - Returns: whole blocks, for as long as nothing more is done with the buffer.
     func finish(number: UInt64, entriesBefore: UInt64, id: UUID128, fileSize: Int64) -> UnsafeRawBufferPointer {
         if !outgrown.isEmpty { moveOutgrownBytes() }
-        smallWrites = count > memory.count / 4 ? 0 : smallWrites + 1
+        smallWrites = count > memory.count / 16 ? 0 : smallWrites + 1
         let end = JournalFormat.roundedUp(count)
         let padding = count..<(end - count >= JournalFormat.sizeStampBytes ? end - JournalFormat.sizeStampBytes : end)
         let dirty = zeros.upperBound == padding.upperBound ? count..<max(count, zeros.lowerBound) : padding
