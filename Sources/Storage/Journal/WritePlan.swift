@@ -34,7 +34,11 @@ package struct WritePlan: Equatable, Sendable {
         if device.isSlow, hasRounds || device.isShortOfOperations { largeBytes = Self.backlogBytesMax }
         // Rounds, or the fsyncs' own queue, make each of them large.
         returnBytes = device.isQueueing || hasRounds ? largeBytes : largeBytes / 3
-        guard device.knowsLimits else { return }
+        guard device.knowsLimits else {
+            // A backlog is spread over several journal writes, which cost a fast device with spare bandwidth next to nothing.
+            if !device.isSlow { largeBytes = max(largeBytes, 2 * Self.cpuBytes) }
+            return
+        }
         smallBytes = max(smallBytesMin, fsyncBytes / 3)
         let limit: Double = device.limits.bytes
         var spare: Double = Self.targetShare * limit - device.rates.bytes

@@ -167,6 +167,19 @@ struct WriteBudgetTests {
                 * WritePlan.cpuBytes)
     }
 
+    @Test(arguments: [(writeMs: Int64(1), factor: 2), (writeMs: 500, factor: 1)])
+    func `a fast device keeps a larger backlog in the journal, until its writes queue`(
+        writeMs: Int64, factor: Int
+    ) {
+        let budget = WriteBudget()
+        var counters = DeviceCounters(bytes: 0, operations: 1000, writes: 1000, writeMs: 100)
+        for period in Int64(0)..<10 {
+            budget.update(counters, at: Instant(nanoseconds: period * 100_000_000), smallBytesMin: 0)
+            counters.add(writes: 100, bytes: 100_000, ms: Double(writeMs) / 100)
+        }
+        #expect(budget.largeBytes == factor * WritePlan.cpuBytes)
+    }
+
     @Test func `a queue for operations is saturation too, and keeps large backlogs in the journal`() {
         let budget = WriteBudget()
         var counters = DeviceCounters(bytes: 0, operations: 100, writes: 100, writeMs: 500)
