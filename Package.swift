@@ -154,7 +154,7 @@ let modules: [Module] = [
     Module("Host/ConfigSources", optimize: .off, uses: "Authentication Configuration HTTPClients JSONValues Metadata Platform Principals SecurityConfiguration SystemCalls TLS Vocabulary"),
     Module("Host/HTTPClients", optimize: .size, uses: "CEvent Platform TLS Vocabulary"),
     Module("Host/HTTPServing", uses: "CEvent Host Platform TLS Vocabulary"),
-    Module("Host/Host", uses: "Assembly BrokerCore BrokerRuntime CLinux Logging Metadata Partitions Platform Ports SystemCalls TLS Vocabulary"),
+    Module("Host/Host", uses: "Assembly BrokerCore BrokerRuntime CLinux CommitLog Logging Metadata Partitions Platform Ports SystemCalls TLS Vocabulary"),
     Module("Host/ObjectStores", optimize: .size, uses: "CExpat CLinux Configuration Cryptography HTTPClients JSONValues Platform Ports StoreConfiguration SystemCalls TLS Vocabulary"),
     Module("Host/Platform", optimize: .size, uses: "Logging SystemCalls Vocabulary"),
     Module("Host/StoreConfiguration", optimize: .off, uses: "Configuration"),

@@ -18,7 +18,6 @@ package final class ControlServices: LoopService {
     let deferredLogs: DeferredLogs
     package let disks: DiskMonitor
     let syncer: PartitionSyncer
-    let tails: TailWriter
     package let roles: ReplicaRoles
     let provisioner: LogProvisioner
     package let mover: LogMover
@@ -53,7 +52,6 @@ package final class ControlServices: LoopService {
         disks = DiskMonitor(
             loop: loop, controller: controller, leaderChanges: leaderChanges, deferred: deferredLogs)
         syncer = PartitionSyncer(loop: loop, disks: disks)
-        tails = TailWriter(loop: loop, disks: disks, syncer: syncer)
         roles = ReplicaRoles(
             loop: loop, topics: topics, leaderChanges: leaderChanges, syncer: syncer, disks: disks)
         provisioner = LogProvisioner(
@@ -106,8 +104,6 @@ package final class ControlServices: LoopService {
             case .diskFailed(let disk, let error): disks.failed(disk, error)
             case .journalFills(let disk): syncer.freeJournalSpace(on: disk)
             case .journalFailed(let disk, let error): syncer.journalFailed(of: disk, error)
-            case .tailFull(let entry): tails.write(entry)
-            case .tailBudgetLow: tails.writeAll()
             }
         }
         mailboxes.open(ReplicaFault.self) { [self] in
@@ -140,7 +136,6 @@ package final class ControlServices: LoopService {
         cachingRecorder.markNewTopics()
         guard loop.now >= loop.schedule.nextTick else { return }
         disks.tick()
-        tails.tick()
         closedLogs.tick()
         if loop.phase == .serving {
             initialTopics.create()

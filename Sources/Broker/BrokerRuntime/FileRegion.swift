@@ -30,6 +30,11 @@ package struct FileRegion {
         try source.read(at: position, into: buffer, disk, mayWait: mayWait)
     }
 
+    /// Adds the first `count` bytes to the loan, if they are still in the tail.
+    package func lend(_ count: Int, to loan: inout SegmentTail.Loan) -> Bool {
+        source.tail?.lend(position..<position + Int64(count), to: &loan) ?? false
+    }
+
     package mutating func dropFirst(_ count: Int) {
         position += Int64(count)
         byteCount -= count

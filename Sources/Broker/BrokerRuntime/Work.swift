@@ -31,9 +31,7 @@ package enum WorkPlace: Sendable {
     case appends(BrokerDisk)
 
     /// A data loop has at most this many pieces of work in `appends` of one directory.
-    package static let appendsPerLoopMax = 5
-    /// And the control loop this many.
-    package static let tailWritersMax = 4
+    package static let appendsPerLoopMax = 6
 
     /// Work on several directories must not tie up the threads of one while it waits for another.
     package init(maintaining disks: [BrokerDisk]) {

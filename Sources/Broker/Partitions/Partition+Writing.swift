@@ -31,7 +31,7 @@ extension Partition {
         package var journalWrite: UInt64?
         /// An fsync is due that cannot begin without file I/O. The caller must have `requestSync` called.
         package var needsSync: Bool = false
-        /// An fsync is due with the directory's next round. The caller must then have `requestSync` called.
+        /// An fsync is due with the next round. The caller must then have `requestSync` called.
         package var awaitsRound: Bool = false
         /// A follower has appended only the batches before an invalid one.
         package var isPartial: Bool = false
@@ -177,6 +177,14 @@ extension Partition {
         try withFiles { files throws(DiskError) in
             try files.requestSync(of: self, loop, checkpoint: checkpoint)
         }
+    }
+
+    package func requestSyncOnLoop(loop: LoopID) -> Result<SyncRequest?, DiskError>? {
+        func request(_ files: inout ReplicaLog) -> Result<SyncRequest?, DiskError> {
+            Result { () throws(DiskError) in try files.requestSync(of: self, loop) }
+        }
+        if disk.isOnlyDirectory, reader?.isClosed == false { return writeOnLoop(request) }
+        return tryFiles { $0.completesSyncInMemory ? request(&$0) : nil }
     }
 
     package func syncCompleted(_ sync: LogSync, loop: LoopID) -> Synced {

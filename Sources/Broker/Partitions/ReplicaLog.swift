@@ -17,6 +17,9 @@ struct ReplicaLog {
     /// Limits dirty pages under write caching: on a saturated disk, a plain write can stall for half a second.
     private static let unsyncedBytesMax: Int = 32 << 20
 
+    /// A write of this size costs the page cache little more per byte than a larger one.
+    private static let gatheredBytesMax: Int = 96 << 10
+
     /// At most one of these is set, and neither once the partition is offline.
     private(set) var log: Log?
     private(set) var closed: ClosedLog?
@@ -91,8 +94,8 @@ struct ReplicaLog {
         _ loop: LoopID, _ now: Timestamp, mayWait: Bool
     ) -> Appended? {
         // `become` needs this lock, so only `takeOffline` can change the role during the write.
-        let (error, epoch, room) = partition.withState {
-            ($0.writeError(partition.id), $0.leaderEpoch, Self.journalRoom(&$0, partition.disk))
+        let (error, epoch, backlog) = partition.withState {
+            ($0.writeError(partition.id), $0.leaderEpoch, Self.journalBacklog(&$0))
         }
         if let error { return Appended(failure: error) }
         if let expected, expected != epoch {
@@ -101,7 +104,8 @@ struct ReplicaLog {
         if mayWait, let failure = openIfClosed(partition) { return Appended(failure: failure) }
         guard let log else { return nil }
         let skipsCommit: Bool = !awaits || items.contains { $0.skipsCommit }
-        let mayBuffer = !skipsCommit && items.reduce(0) { $0 + $1.bytes.count } <= room
+        let mayBuffer =
+            !skipsCommit && suitsTail(items.reduce(0) { $0 + $1.bytes.count }, backlog, partition.disk)
         let target = target(log, partition.disk, mayBuffer, mayWait) { log.fitsInTail(items, $0, now: now) }
         guard let target else { return nil }
         let before = (log.endOffset, log.sizeBytes)
@@ -132,13 +136,13 @@ struct ReplicaLog {
         }
         if closed != nil, !mayWait { return nil }
         if let failure = openIfClosed(partition) { return Appended(failure: failure) }
-        let (isFollowing, room) = partition.withState {
-            ($0.isFollowing(epoch), Self.journalRoom(&$0, partition.disk))
-        }
+        let (isFollowing, backlog) = partition.withState { ($0.isFollowing(epoch), Self.journalBacklog(&$0)) }
         guard isFollowing, let log else {
             return Appended(.fencedLeaderEpoch, "the leader of \(partition.id) has changed")
         }
-        let target = target(log, partition.disk, !catchesUp && records.count <= room, mayWait) {
+        let target = target(
+            log, partition.disk, !catchesUp && suitsTail(records.count, backlog, partition.disk), mayWait
+        ) {
             log.fitsInTail(fetched: records, $0, now: now)
         }
         guard let target else { return nil }
@@ -163,18 +167,24 @@ struct ReplicaLog {
         return consume result
     }
 
-    /// How many bytes the journal is expected to take. The state is `inout` to avoid a copy.
-    private static func journalRoom(_ state: inout ReplicaState, _ disk: BrokerDisk) -> Int {
-        state.writeCaching || !state.durable.isContinuous
-            ? -1 : disk.writeBudget.largeBytes - state.durable.journaledBytes
+    /// The bytes that wait for the journal. Nil if the next append cannot count on it. The state is `inout` to avoid a copy.
+    private static func journalBacklog(_ state: inout ReplicaState) -> Int? {
+        state.writeCaching || !state.durable.isContinuous ? nil : state.durable.journaledBytes
     }
 
-    /// Only journaled records may wait in the tail. Otherwise an fsync follows, or the page cache was promised.
+    /// Journaled records wait in the tail. So do small appends that bypass the journal, which their fsync writes together.
+    private func suitsTail(_ byteCount: Int, _ backlog: Int?, _ disk: BrokerDisk) -> Bool {
+        choice.isBypassing
+            ? byteCount < Self.gatheredBytesMax
+            : backlog.map { $0 + byteCount <= disk.writeBudget.largeBytes } ?? false
+    }
+
+    /// Records for which the page cache was promised never wait in the tail.
     @inline(__always)
     private func target(
         _ log: Log, _ disk: BrokerDisk, _ mayBuffer: Bool, _ mayWait: Bool, fits: (TailBudget) -> Bool
     ) -> AppendTarget? {
-        guard mayBuffer, disk.journal != nil, !writeCaching, !choice.isBypassing, log.isInPlace,
+        guard mayBuffer, disk.journal != nil, !writeCaching, log.isInPlace,
             let budget = disk.tailBudget
         else { return mayWait ? .file : nil }
         return mayWait ? .tailIfPossible(budget) : fits(budget) ? .tail(budget) : nil
@@ -221,7 +231,7 @@ struct ReplicaLog {
         if write != nil, isContinuous { return true }
         if write == nil { unsyncedBytes += Int(max(0, log.sizeBytes - before.bytes)) }
         if writeCaching, disk.isFlushDue(afterCaching: byteCount) { unsyncedBytes = Self.unsyncedBytesMax }
-        if delaysCommits, choice.awaitsRound(disk.writeBudget) {
+        if delaysCommits, choice.isBypassing {
             result.awaitsRound = !isSyncing
             return true
         }
@@ -288,7 +298,7 @@ struct ReplicaLog {
                 partition.noteUnsettled()
                 synced.hasJournaled = log.journalDurableEnd(end, into: journal)
             }
-            synced.awaitsRound = isAwaited && hasRounds && choice.awaitsRound(partition.disk.writeBudget)
+            synced.awaitsRound = isAwaited && hasRounds && choice.isBypassing
             synced.sync = try nextSync(of: partition, loop, isAwaited: isAwaited && !synced.awaitsRound)
         } catch {
             synced.diskError = error

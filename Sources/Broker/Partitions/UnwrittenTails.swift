@@ -1,4 +1,5 @@
 package import CommitLog
+package import Ports
 import Synchronization
 
 /// The tails of one log directory that wait for their write.
@@ -6,8 +7,18 @@ package final class UnwrittenTails: Sendable {
     package struct Entry: Sendable {
         package let partition: Partition
         package let tail: SegmentTail
-        /// To start after the write.
+        /// If set, only this range is written, and its writeback starts.
         package var writeback: FileRange?
+
+        /// Blocks on the disk.
+        package func write() throws(DiskError) {
+            guard let range = writeback else {
+                tail.unschedule()
+                return try tail.flush()
+            }
+            try tail.flush(upTo: range.position + Int64(range.count))
+            range.disk.startWriteBack(range.file, at: range.position, count: range.count)
+        }
     }
 
     /// Shared by all directories.
@@ -16,7 +27,7 @@ package final class UnwrittenTails: Sendable {
 
     init(budget: TailBudget) { self.budget = budget }
 
-    func add(_ tail: SegmentTail, of partition: Partition) {
+    package func add(_ tail: SegmentTail, of partition: Partition) {
         if tail.schedule() { entries.withLock { $0.append(Entry(partition: partition, tail: tail)) } }
     }
 

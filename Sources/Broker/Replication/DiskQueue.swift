@@ -34,7 +34,8 @@ final class DiskQueue {
     private static let checkMs: Int64 = 250
     /// A disk on which no job ends for so long counts as hung, like one on which no fsync does.
     private static let hungMs: Int64 = 2000
-    private static let openingMax: Int = WorkPlace.appendsPerLoopMax - 1
+    /// The round and the `TailWriter` have a thread each.
+    private static let openingMax: Int = WorkPlace.appendsPerLoopMax - 2
 
     let disk: BrokerDisk
     private let bytesMax: Int

@@ -21,7 +21,13 @@ final class JournalWriter {
     /// The disks with appends since the last `writeAll`.
     private var appendedTo: [BrokerDisk] = []
 
-    init(loop: LoopEnvironment) { self.loop = loop }
+    /// By log directory.
+    private var tails: [TailWriter] = []
+
+    init(loop: LoopEnvironment, requestSync: @escaping (Partition) -> Void) {
+        self.loop = loop
+        tails = loop.broker.disks.map { TailWriter($0, loop: loop, requestSync: requestSync) }
+    }
 
     /// Also for records that the journal did not take. It may then need to grow.
     func add(_ partition: Partition, _ appended: Partition.Appended) {
@@ -41,7 +47,11 @@ final class JournalWriter {
     func writeAll() {
         if appendedTo.isEmpty { return }
         for disk in appendedTo { write(disk) }
-        if appendedTo[0].tails.budget.takePressure() { loop.post(.control(DiskEvent.tailBudgetLow)) }
+        // The directories share a budget, so all of them may have to write.
+        for writer in tails {
+            if appendedTo.contains(where: { $0 === writer.disk }) { writer.didAppend() }
+            writer.start()
+        }
         appendedTo.removeAll(keepingCapacity: true)
     }
 
@@ -79,11 +89,13 @@ final class JournalWriter {
     }
 
     private func beginWritebacks(on disk: BrokerDisk, upTo write: UInt64) {
+        let writer = tails.first { $0.disk === disk }
+        defer { writer?.start() }
         writebacks.removeAll { wait, writeback in
             guard wait.partition.disk === disk, wait.write <= write else { return false }
             switch writeback {
             case .range(let range): loop.turn.emit(.writeBack(range))
-            case .tail(let entry): loop.post(.control(DiskEvent.tailFull(entry)))
+            case .tail(let entry): writer?.add(entry)
             }
             return true
         }

@@ -66,9 +66,11 @@ package final class PartitionWriter {
 
     private let loop: LoopEnvironment
     private let commits: CommitWaits
-    private let journals: JournalWriter
+    private lazy var journals: JournalWriter = JournalWriter(loop: loop) { [unowned self] in
+        requestSync(of: $0)
+    }
     private lazy var appends: AppendQueues = AppendQueues(loop: loop, writer: self)
-    private lazy var rounds: FsyncRounds = FsyncRounds(loop: loop) { [unowned self] in requestSync(of: $0) }
+    private let rounds: FsyncRounds
     private var diskQueues: [DiskQueue] = []
     /// A disk queue may have a job to start.
     private var hasDiskJobs: Bool = false
@@ -81,7 +83,7 @@ package final class PartitionWriter {
     package init(loop: LoopEnvironment) {
         self.loop = loop
         commits = CommitWaits(loop: loop)
-        journals = JournalWriter(loop: loop)
+        rounds = FsyncRounds(loop: loop)
     }
 
     package func addObserver(_ observer: any PartitionObserver) {
@@ -243,26 +245,32 @@ package final class PartitionWriter {
 
     // MARK: - fsync
 
-    package var hasWritesToStart: Bool { journals.hasAppends || hasDiskJobs }
+    package var hasWritesToStart: Bool { journals.hasAppends || hasDiskJobs || rounds.isDue }
 
     /// Starts the journal writes and the file I/O for all appends since the last call.
     package func startWrites() {
+        if rounds.isDue { for partition in rounds.takeDue() { requestSync(of: partition) } }
         journals.writeAll()
         if exchange(&hasDiskJobs, with: false) { for queue in diskQueues { queue.start() } }
     }
 
-    /// Retries after a shortage of space or descriptors: on an idle partition, no append would do so.
     func requestSync(of partition: Partition) {
+        if let result = partition.requestSyncOnLoop(loop: loop.id) { return start(result, of: partition) }
         queue(of: partition.disk).add(for: partition) { [id = loop.id] in
             Result { () throws(DiskError) in try partition.requestSync(loop: id) }
         } completion: { [unowned self] in
-            switch $0 {
-            case .success(let sync): if let sync { loop.turn.emit(.sync(sync)) }
-            case .failure(let error): syncFailed(of: partition, error)
-            }
+            start($0, of: partition)
         }
     }
 
+    private func start(_ sync: Result<SyncRequest?, DiskError>, of partition: Partition) {
+        switch sync {
+        case .success(let sync): if let sync { loop.turn.emit(.sync(sync)) }
+        case .failure(let error): syncFailed(of: partition, error)
+        }
+    }
+
+    /// Retries after a shortage of space or descriptors: on an idle partition, no append would do so.
     private func syncFailed(of partition: Partition, _ error: DiskError) {
         loop.diskFailed(partition.disk, error)
         guard error.isResourceShortage else { return }

@@ -24,10 +24,10 @@ package enum LogProperties {
         "A broker with at least this many replicas closes idle logs, which saves memory and start time. -1 keeps all open. Needletail only."
     )
     package static let tailMaxBytes: Setting<Int> = .init(
-        "log.tail.max.bytes", 16 << 20, in: .atLeast(0), as: .long, owner: .machine,
+        "log.tail.max.bytes", 64 << 20, in: .atLeast(0), as: .long, owner: .machine,
         """
-        Memory for journaled records that are not in their segments yet, at most a sixteenth of the \
-        broker's memory. If unset, 8 MiB per core, from 16 to 256 MiB, within its share of the memory budget. \
+        Memory for records that are not in their segments yet, at most a sixteenth of the \
+        broker's memory. If unset, 8 MiB per core, from 64 to 256 MiB, within its share of the memory budget. \
         0 writes each append at once. Needletail only.
         """)
     package static let tailWriteIntervalMs: Setting<Int64> = .init(

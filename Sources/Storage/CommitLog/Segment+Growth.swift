@@ -5,6 +5,8 @@ import Vocabulary
 /// When the active segment rolls, preallocates and starts its writeback.
 extension Segment {
     private static let writebackBytes: Int64 = 512 << 10
+    /// Linux gives aligned writes larger folios, and a partial page would be written twice.
+    private static let writebackAlignment: Int64 = 64 << 10
     private static let zeroFillBytes: ClosedRange<Int64> = 16 << 10...1 << 20
     private static let zeros: [UInt8] = Array(repeating: 0, count: Int(zeroFillBytes.lowerBound))
 
@@ -103,8 +105,9 @@ extension Segment {
             writtenBackUpTo = size - Int64((hash &* 0x9E37_79B9_7F4A_7C15) >> 32) % Self.writebackBytes
             return nil
         }
-        guard size - start >= Self.writebackBytes else { return nil }
-        writtenBackUpTo = size
-        return max(0, start)..<size
+        let end = size / Self.writebackAlignment * Self.writebackAlignment
+        guard end - start >= Self.writebackBytes else { return nil }
+        writtenBackUpTo = end
+        return max(0, start)..<end
     }
 }

@@ -2,22 +2,43 @@ package import Ports
 import Synchronization
 import Vocabulary
 
-/// The last bytes of an active segment, which are not in its file yet. The journal makes them durable.
+/// The last bytes of an active segment, which are not in its file yet. The journal or the next fsync makes them durable.
 ///
 /// Only the log appends. Any thread may read or flush, and neither appends nor reads wait for a flush. Bytes
 /// leave memory only after their write, so a reader finds each in one place or the other.
 package final class SegmentTail: Sendable {
-    static let blockBytes: Int = 4096
+    package static let blockBytes: Int = 4096
     /// Limits the write that an append or an fsync may have to make first.
     static let bytesMax: Int = 2 << 20
 
     /// Below the size from which malloc maps new pages.
     private static let chunkBytesMax: Int = 64 << 10
 
-    private struct Chunk {
+    /// Its memory lasts as long as a tail or a `Loan` refers to it.
+    fileprivate final class Chunk {
         let memory: UnsafeMutableRawPointer
         /// In the file.
         let range: Range<Int64>
+
+        init(_ range: Range<Int64>) {
+            self.range = range
+            memory = .allocate(byteCount: range.count, alignment: 16)
+        }
+
+        deinit { memory.deallocate() }
+    }
+
+    /// Bytes of tails that a reader uses in place. They stay valid until `end`, even if they are flushed meanwhile.
+    package struct Loan {
+        package fileprivate(set) var pieces: [UnsafeRawBufferPointer] = []
+        fileprivate var chunks: [Chunk] = []
+
+        package init() {}
+
+        package mutating func end() {
+            pieces.removeAll(keepingCapacity: true)
+            chunks.removeAll(keepingCapacity: true)
+        }
     }
 
     private struct State: @unchecked Sendable {
@@ -25,15 +46,17 @@ package final class SegmentTail: Sendable {
         var chunks: [Chunk] = []
         var unwritten: Range<Int64> = 0..<0
 
-        func forEachPiece(of range: Range<Int64>, _ body: (UnsafeMutableRawBufferPointer) -> Void) {
+        func forEachPiece(of range: Range<Int64>, _ body: (UnsafeMutableRawBufferPointer, Chunk) -> Void) {
             var (at, index) = (range.lowerBound, chunks.count - 1)
-            while index > 0, chunks[index].range.lowerBound > at { index -= 1 }
+            if index > 0, chunks[index].range.lowerBound > at {
+                index = chunks.partitionPoint { $0.range.upperBound > range.lowerBound }
+            }
             while at < range.upperBound {
                 let chunk = chunks[index]
                 let end = min(range.upperBound, chunk.range.upperBound)
                 body(
                     UnsafeMutableRawBufferPointer(
-                        start: chunk.memory + Int(at - chunk.range.lowerBound), count: Int(end - at)))
+                        start: chunk.memory + Int(at - chunk.range.lowerBound), count: Int(end - at)), chunk)
                 (at, index) = (end, index + 1)
             }
         }
@@ -45,10 +68,7 @@ package final class SegmentTail: Sendable {
                 let ahead = Int(start - unwritten.lowerBound) / 4 / blockBytes * blockBytes
                 let count = min(ahead > needed && budget.hasRoom(for: ahead) ? ahead : needed, chunkBytesMax)
                 budget.reserve(count)
-                chunks.append(
-                    Chunk(
-                        memory: .allocate(byteCount: count, alignment: 16),
-                        range: start..<start + Int64(count)))
+                chunks.append(Chunk(start..<start + Int64(count)))
             }
         }
 
@@ -56,7 +76,6 @@ package final class SegmentTail: Sendable {
             var freed = 0
             chunks.removeAll { chunk in
                 guard range.isEmpty || chunk.range.upperBound <= range.lowerBound else { return false }
-                chunk.memory.deallocate()
                 freed += chunk.range.count
                 return true
             }
@@ -96,7 +115,7 @@ package final class SegmentTail: Sendable {
             for index in range {
                 nonisolated(unsafe) let piece = pieces[index]
                 var copied = 0
-                state.forEachPiece(of: end..<end + Int64(piece.count)) { target in
+                state.forEachPiece(of: end..<end + Int64(piece.count)) { target, _ in
                     target.copyMemory(
                         from: UnsafeRawBufferPointer(rebasing: piece[copied..<copied + target.count]))
                     copied += target.count
@@ -116,7 +135,7 @@ package final class SegmentTail: Sendable {
             guard state.unwritten.contains(end - 1) else { return buffer.count }
             let start = max(position, state.unwritten.lowerBound)
             var at = Int(start - position)
-            state.forEachPiece(of: start..<end) { source in
+            state.forEachPiece(of: start..<end) { source, _ in
                 UnsafeMutableRawBufferPointer(rebasing: buffer[at...]).copyMemory(
                     from: UnsafeRawBufferPointer(source))
                 at += source.count
@@ -125,15 +144,30 @@ package final class SegmentTail: Sendable {
         }
     }
 
-    /// Writes everything to the file, without an fsync. After an error the bytes stay in memory.
-    package func flush() throws(DiskError) {
+    /// Adds the range to the loan, if all of it is in memory.
+    package func lend(_ range: Range<Int64>, to loan: inout Loan) -> Bool {
+        nonisolated(unsafe) var taken = exchange(&loan, with: Loan())
+        defer { loan = taken }
+        return state.withLock { state in
+            guard state.unwritten.clamped(to: range) == range else { return false }
+            state.forEachPiece(of: range) { piece, chunk in
+                taken.pieces.append(UnsafeRawBufferPointer(piece))
+                taken.chunks.append(chunk)
+            }
+            return true
+        }
+    }
+
+    /// Writes the bytes before `end` to the file, without an fsync. After an error they stay in memory.
+    package func flush(upTo end: Int64 = .max) throws(DiskError) {
         if unwrittenFrom == nil { return }
         try writeLock.withLock { _ throws(DiskError) in
             nonisolated(unsafe) var pieces: [UnsafeRawBufferPointer] = []
             let taken = state.withLock { state in
+                let taken = state.unwritten.clamped(to: 0..<end)
                 pieces.reserveCapacity(state.chunks.count)
-                state.forEachPiece(of: state.unwritten) { pieces.append(UnsafeRawBufferPointer($0)) }
-                return state.unwritten
+                state.forEachPiece(of: taken) { piece, _ in pieces.append(UnsafeRawBufferPointer(piece)) }
+                return taken
             }
             if taken.isEmpty { return }
             do throws(DiskError) { try disk.write(pieces, to: file, at: taken.lowerBound) } catch {

@@ -4,7 +4,6 @@ import Synchronization
 package final class TailBudget: Sendable {
     package let bytesMax: Int
     private let used: Atomic<Int> = Atomic(0)
-    private let isPressureReported: Atomic<Bool> = Atomic(false)
 
     package init(bytesMax: Int) { self.bytesMax = bytesMax }
 
@@ -14,13 +13,6 @@ package final class TailBudget: Sendable {
     var reservationBytesMin: Int64 { Int64(min(bytesMax / 512, 32 << 10)) }
 
     package var isLow: Bool { usedBytes > bytesMax / 2 }
-
-    /// Like `isLow`, but true only once until `pressureHandled`.
-    package func takePressure() -> Bool {
-        isLow && !isPressureReported.exchange(true, ordering: .relaxed)
-    }
-
-    package func pressureHandled() { isPressureReported.store(false, ordering: .relaxed) }
 
     /// Concurrent appends can exceed the limit, each by its own size.
     func hasRoom(for byteCount: Int) -> Bool { usedBytes + byteCount + SegmentTail.blockBytes <= bytesMax }

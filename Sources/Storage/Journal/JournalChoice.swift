@@ -26,8 +26,6 @@ package struct JournalChoice: Sendable {
         }
     }
 
-    package func awaitsRound(_ budget: WriteBudget) -> Bool { isBypassing && budget.roundMs > 0 }
-
     package mutating func syncBegan(covering byteCount: Int) { syncingBytes = byteCount }
 
     /// - Parameter arrivedBytes: what was appended during the fsync.

@@ -17,6 +17,27 @@ struct SegmentTailTests {
         return builder.finish(baseOffset: 0)
     }
 
+    @Test func `lent bytes outlast their flush, and flushed bytes are not lent`() throws {
+        let (disk, budget) = (SimulatedDisk(), TailBudget(bytesMax: 1 << 20))
+        let file = try disk.open("segment", .create)
+        let tail = SegmentTail(disk: disk, file: file, budget: budget)
+        let bytes = (0..<200_000).map { UInt8(truncatingIfNeeded: $0 % 251) }
+        bytes.withUnsafeBytes { whole in
+            var pieces = [whole]
+            tail.append(&pieces, 0..<1, byteCount: whole.count, at: 0)
+        }
+        var loan = SegmentTail.Loan()
+        let isLent = tail.lend(1000..<150_000, to: &loan)
+        try tail.flush(upTo: 140_000)
+        #expect(try disk.size(file) == 140_000 && tail.unwrittenFrom == 140_000)
+        let isLentAgain = [139_999..<150_000, 150_000..<200_001].contains { tail.lend($0, to: &loan) }
+        try tail.flush()
+        #expect(isLent && !isLentAgain && budget.usedBytes == 0)
+        #expect(loan.pieces.flatMap { $0 } == Array(bytes[1000..<150_000]))
+        #expect(disk.bytes(of: "segment") == bytes)
+        loan.end()
+    }
+
     /// The model is a log without a tail.
     @Test(arguments: someSeeds(of: 0..<20 as Range<UInt64>))
     func `a tail changes neither what readers get nor the files`(seed: UInt64) throws {
@@ -40,7 +61,7 @@ struct SegmentTailTests {
             switch Int.random(in: 0..<24, using: &random) {
             case 0:
                 for each in [log, model] { try each.truncate(to: max(offset, each.endOffset + -60), now: 0) }
-            case 1: try log.tail?.flush()
+            case 1: try log.tail?.flush(upTo: step.isMultiple(of: 2) ? .max : step * 600)
             case 2:
                 for each in [log, model] {
                     try each.syncAll(checkpoint: true)

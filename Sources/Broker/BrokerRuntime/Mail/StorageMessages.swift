@@ -10,8 +10,6 @@ package enum DiskEvent: LoopMessage {
     /// The journal needs free space soon.
     case journalFills(BrokerDisk)
     case journalFailed(BrokerDisk, DiskError)
-    case tailFull(UnwrittenTails.Entry)
-    case tailBudgetLow
 }
 
 /// Tells the control loop that a replica needs a check or a repair.

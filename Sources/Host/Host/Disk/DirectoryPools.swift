@@ -24,7 +24,7 @@ struct DirectoryPools: Sendable {
             Pools(
                 appends: WorkPool(
                     name: "append", isBackground: false,
-                    threadsMax: dataLoops * WorkPlace.appendsPerLoopMax + WorkPlace.tailWritersMax,
+                    threadsMax: dataLoops * WorkPlace.appendsPerLoopMax,
                     done: done),
                 maintenance: WorkPool(done: done))
         }

@@ -23,10 +23,8 @@ extension LoopThread {
             let (asked, got) = isLarge ? readOwn(connection, frameBytes) : readShared(connection)
             if got <= 0 { break }
             budget -= got
-            let isShort = got < asked
-            // A short read has emptied the socket; a whole burst is enough for one turn. What a TLS session still holds
-            // is read in the next one.
-            if isShort || !(isLarge || connection.input.expectsLarge) { break }
+            // A short read has emptied the socket. What a TLS session still holds is read in the next turn.
+            if got < asked { break }
         }
         updateInterest(connection)
     }
@@ -97,8 +95,9 @@ extension LoopThread {
         let consumed = logic.received(connection.broker, bytes, now: now)
         if consumed > 0, connection.greetBy != nil, !greeted(by: connection, isLoggingIn: isLoggingIn) { return }
         if connection.broker.hasRequestElsewhere { connection.charge.forwardedBytes = consumed }
-        // What a large request wants written need not wait for the next one to be read.
-        if consumed > FrameBuffer.sharedFrameMax { runEffects() }
+        // Writes and replication wait for the end of the turn, so that they are few and large, unless the turn is long.
+        gatheredBytes += consumed
+        if gatheredBytes >= Self.gatheredBytesMax { runEffects() }
         keep(
             connection, UnsafeMutableRawBufferPointer(rebasing: bytes[consumed...]), afterFrames: consumed > 0
         )

@@ -11,7 +11,7 @@ import Vocabulary
 /// One data loop, or the quorum loop: a thread with its own epoll, receive buffers and connections, around the
 /// broker's `LoopLogic`.
 ///
-/// A turn: wait for events; per connection that is readable one read burst, its requests handled in place,
+/// A turn: wait for events; per connection that is readable up to 1 MiB, its requests handled in place,
 /// its answers sent at once; then what was posted to others, timers, and connections that have more to send.
 /// Unsafe pointers stay in this file, its `+` files, `BufferPool`, `FrameBuffer`, `SocketSender` and `SubmissionBatch`.
 final class LoopThread<Logic: LoopLogic> {
@@ -34,6 +34,8 @@ final class LoopThread<Logic: LoopLogic> {
     /// Separate, so that clients cannot displace the handshakes of other nodes.
     var authenticationMemory: (clients: AuthenticationMemory, quorum: AuthenticationMemory)
     var coalescedReads = CoalescedReads()
+    /// Of the requests whose writes have not been started.
+    var gatheredBytes: Int = 0
     /// Made with the first write that the logic wants.
     var writes: WriteRing?
     var hasNoWrites = false
@@ -52,6 +54,7 @@ final class LoopThread<Logic: LoopLogic> {
     static var listenerWord: UInt64 { 2 << 56 }
     static var writesWord: UInt64 { 8 << 56 }
     static var sharedBytes: Int { 256 << 10 }
+    static var gatheredBytesMax: Int { 512 << 10 }
 
     @_optimize(none)
     init(
@@ -156,6 +159,7 @@ final class LoopThread<Logic: LoopLogic> {
     @discardableResult
     func settle() -> Bool {
         var wasBusy = false
+        gatheredBytes = 0
         while true {
             if settleConnections() { wasBusy = true }
             guard logic.hasOutbound else { return wasBusy }
@@ -168,7 +172,10 @@ final class LoopThread<Logic: LoopLogic> {
         }
     }
 
-    func runEffects() { context.run(logic.takeOutbound(), dial: beginToDial, write: beginToWrite) }
+    func runEffects() {
+        gatheredBytes = 0
+        context.run(logic.takeOutbound(), dial: beginToDial, write: beginToWrite)
+    }
 
     @discardableResult
     private func settleConnections() -> Bool {

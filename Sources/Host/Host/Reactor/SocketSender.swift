@@ -1,5 +1,6 @@
 import BrokerRuntime
 import CLinux
+import CommitLog
 import Glibc
 import Logging
 import Ports
@@ -52,6 +53,7 @@ final class SocketSender {
     private let mailbox: Mailbox<HostMessage>
     private let scratch: UnsafeMutableRawBufferPointer = .allocate(byteCount: 256 << 10, alignment: 4096)
     private let pieces: UnsafeMutableBufferPointer<iovec> = .allocate(capacity: 512)
+    private var loan: SegmentTail.Loan = SegmentTail.Loan()
     private var now: Instant = Instant(nanoseconds: 0)
 
     init(context: LoopContext, mailbox: Mailbox<HostMessage>) {
@@ -148,6 +150,7 @@ final class SocketSender {
         var used = 0  // Of `scratch`, by regions.
         var isFollowed = false
         var failure: Progress?
+        defer { loan.end() }
         connection.broker.output.forEachPiece { piece in
             if count == pieces.count || total >= SocketConnection.turnBytesMax {
                 isFollowed = true
@@ -159,6 +162,20 @@ final class SocketSender {
                     iov_base: UnsafeMutableRawPointer(mutating: bytes.baseAddress!), iov_len: bytes.count)
                 total += bytes.count
             case .region(let region):
+                // A tail's pieces have at least a block, apart from the first and the last.
+                let wanted = min(region.byteCount, (pieces.count - count - 2) * SegmentTail.blockBytes)
+                let before = loan.pieces.count
+                if wanted > 0, region.lend(wanted, to: &loan) {
+                    for piece in loan.pieces[before...] {
+                        pieces[count] = iovec(
+                            iov_base: UnsafeMutableRawPointer(mutating: piece.baseAddress),
+                            iov_len: piece.count)
+                        count += 1
+                    }
+                    total += wanted
+                    isFollowed = wanted < region.byteCount
+                    return !isFollowed
+                }
                 guard count == 0 || !Self.suitsSendfile(region) && used + region.byteCount <= scratch.count
                 else {
                     isFollowed = true

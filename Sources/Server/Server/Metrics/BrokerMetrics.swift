@@ -182,7 +182,7 @@ extension MetricsPage {
         gauge("broker_log_segments", "Segments in the partition logs on this broker.", control.segments)
         gauge("broker_logs_closed", "Idle logs that are closed until their next use.", control.closedLogs)
         gauge(
-            "broker_log_tail_bytes", "Memory of journaled records that are not in their segments yet.",
+            "broker_log_tail_bytes", "Memory of records that are not in their segments yet.",
             control.tailBytes)
         gauge(
             "broker_metadata_offset", "Metadata log offset that this broker has applied.",

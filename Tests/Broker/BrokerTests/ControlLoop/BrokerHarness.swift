@@ -14,6 +14,7 @@ import Wire
 @testable import BrokerRuntime
 @testable import Partitions
 @testable import Replicas
+@testable import Replication
 
 /// A whole broker, quorum loop, control loop and one data loop, over in-memory disks and a clock that stands still until told.
 final class BrokerHarness {
@@ -212,7 +213,7 @@ final class BrokerHarness {
             holdsSyncs || holdsPartitionSyncs && isPartition ? heldSyncs.append(request) : carryOut(request)
         case .work(let request):
             if let frozenDisk, request.place.disk?.disk === frozenDisk { return heldWork.append(request) }
-            if holdsWork, request.loop == .control { return heldWork.append(request) }
+            if holdsWork, request.loop == .control || request.work is TailWriter.Batch { return heldWork.append(request) }
             while request.work.step() {}
             carryOut(.post(Mail(worked: request.work, to: request.loop)))
         case .writeBack(let range): writebackBytes += range.count

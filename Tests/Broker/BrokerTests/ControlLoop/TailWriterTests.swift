@@ -116,4 +116,32 @@ struct TailWriterTests {
                     == partition.reader.map { Int($0.byteCount) })
         }
     }
+
+    @Test func `a large tail is written up to an aligned position, without waiting for the timer`() throws {
+        let (harness, partition) = try broker()
+        for _ in 0..<12 { #expect(try harness.produce(6000, to: "t").errorCode == 0) }
+        let stored = try #require(harness.disks[0].bytes(of: "t-0/00000000000000000000.log")).count
+        #expect(stored > 0 && stored.isMultiple(of: 64 << 10))
+        #expect(try (1..<640 << 10).contains(unwrittenBytes(harness, partition)))
+        try harness.restart()
+        #expect(try harness.endOffset("t") == 72_000)
+    }
+
+    @Test(arguments: [1, 2])
+    func `small appends that bypass the journal are written by their fsync, and commit only then`(
+        directories: Int
+    ) throws {
+        let harness = try BrokerHarness(disks: (0..<directories).map { SimulatedDisk(name: "disk\($0)") })
+        try harness.createTopic("t")
+        let partition = try #require(harness.broker.topology.current().byName["t"]?.partition(0))
+        func isInTail() throws -> Bool { try partition.withLog { log, _ in log.tail?.unwrittenFrom != nil } }
+        harness.holdsSyncs = true
+        harness.sendProduce(40_000, to: "t")
+        #expect(try !isInTail())
+        for _ in 0..<3 { harness.sendProduce(10, to: "t") }
+        #expect(try isInTail() && partition.highWatermark == 0)
+        harness.releaseSyncs()
+        #expect(try !isInTail() && partition.highWatermark == 40_030)
+        #expect(try partition.withLog { log, _ in log.syncedOffset } == 40_030)
+    }
 }
