@@ -249,13 +249,21 @@ package final class PartitionWriter {
 
     /// Starts the journal writes and the file I/O for all appends since the last call.
     package func startWrites() {
-        if rounds.isDue { for partition in rounds.takeDue() { requestSync(of: partition) } }
+        if rounds.isDue { for partition in rounds.takeDue() { beginRound(of: partition) } }
         journals.writeAll()
         if exchange(&hasDiskJobs, with: false) { for queue in diskQueues { queue.start() } }
     }
 
+    /// The appends that a round waits for have completed, so it need not queue.
+    private func beginRound(of partition: Partition) {
+        guard let result = partition.requestSyncOnLoop(loop: loop.id) else {
+            return requestSync(of: partition)
+        }
+        start(result, of: partition)
+    }
+
+    /// The fsync covers this loop's queued appends too.
     func requestSync(of partition: Partition) {
-        if let result = partition.requestSyncOnLoop(loop: loop.id) { return start(result, of: partition) }
         queue(of: partition.disk).add(for: partition) { [id = loop.id] in
             Result { () throws(DiskError) in try partition.requestSync(loop: id) }
         } completion: { [unowned self] in

@@ -55,6 +55,18 @@ def test_followers_return_to_the_stream_after_a_trim_and_a_failover(new_cluster)
     assert cluster.values("t") == {0: written[1:]}
 
 
+def test_a_follower_with_two_directories_rejoins_quiet_partitions(new_cluster):
+    """Its last append is still queued for its directory when it has caught up, and no later write starts an fsync."""
+    cluster = new_cluster(3)
+    follower = cluster.servers[2]
+    follower.properties["log.dirs"] = f"{follower.directory}/first,{follower.directory}/second"
+    cluster.start().create("t", [[1, 2, 3]] * 6)
+    cluster.write("t", {partition: [b"first"] for partition in range(6)})
+    cluster.crash(follower)
+    cluster.write("t", {partition: [b"v" * 1000] * 200 for partition in range(6)})
+    cluster.start().wait_in_sync(15)
+
+
 @pytest.mark.parametrize("acks", [0, -1])
 def test_pipelined_requests_keep_their_order_when_their_connection_moves(new_cluster, acks):
     cluster = new_cluster(1, {"num.network.threads": 7}).start()
