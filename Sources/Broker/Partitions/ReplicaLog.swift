@@ -94,8 +94,8 @@ struct ReplicaLog {
         _ loop: LoopID, _ now: Timestamp, mayWait: Bool
     ) -> Appended? {
         // `become` needs this lock, so only `takeOffline` can change the role during the write.
-        let (error, epoch, backlog) = partition.withState {
-            ($0.writeError(partition.id), $0.leaderEpoch, Self.journalBacklog(&$0))
+        let (error, epoch, limit) = partition.withState { [choice] in
+            ($0.writeError(partition.id), $0.leaderEpoch, Self.tailBytesMax(&$0, choice, partition.disk))
         }
         if let error { return Appended(failure: error) }
         if let expected, expected != epoch {
@@ -104,8 +104,7 @@ struct ReplicaLog {
         if mayWait, let failure = openIfClosed(partition) { return Appended(failure: failure) }
         guard let log else { return nil }
         let skipsCommit: Bool = !awaits || items.contains { $0.skipsCommit }
-        let mayBuffer =
-            !skipsCommit && suitsTail(items.reduce(0) { $0 + $1.bytes.count }, backlog, partition.disk)
+        let mayBuffer = !skipsCommit && items.reduce(0) { $0 + $1.bytes.count } <= limit
         let target = target(log, partition.disk, mayBuffer, mayWait) { log.fitsInTail(items, $0, now: now) }
         guard let target else { return nil }
         let before = (log.endOffset, log.sizeBytes)
@@ -136,12 +135,14 @@ struct ReplicaLog {
         }
         if closed != nil, !mayWait { return nil }
         if let failure = openIfClosed(partition) { return Appended(failure: failure) }
-        let (isFollowing, backlog) = partition.withState { ($0.isFollowing(epoch), Self.journalBacklog(&$0)) }
+        let (isFollowing, limit) = partition.withState { [choice] in
+            ($0.isFollowing(epoch), Self.tailBytesMax(&$0, choice, partition.disk))
+        }
         guard isFollowing, let log else {
             return Appended(.fencedLeaderEpoch, "the leader of \(partition.id) has changed")
         }
         let target = target(
-            log, partition.disk, !catchesUp && suitsTail(records.count, backlog, partition.disk), mayWait
+            log, partition.disk, !catchesUp && records.count <= limit, mayWait
         ) {
             log.fitsInTail(fetched: records, $0, now: now)
         }
@@ -167,16 +168,14 @@ struct ReplicaLog {
         return consume result
     }
 
-    /// The bytes that wait for the journal. Nil if the next append cannot count on it. The state is `inout` to avoid a copy.
-    private static func journalBacklog(_ state: inout ReplicaState) -> Int? {
-        state.writeCaching || !state.durable.isContinuous ? nil : state.durable.journaledBytes
-    }
-
-    /// Journaled records wait in the tail. So do small appends that bypass the journal, which their fsync writes together.
-    private func suitsTail(_ byteCount: Int, _ backlog: Int?, _ disk: BrokerDisk) -> Bool {
-        choice.isBypassing
-            ? byteCount < Self.gatheredBytesMax
-            : backlog.map { $0 + byteCount <= disk.writeBudget.largeBytes } ?? false
+    /// The largest append that may wait in the tail: one that the journal is expected to take, or a small one that
+    /// bypasses it, which its fsync writes together with others. The state is `inout` to avoid a copy.
+    private static func tailBytesMax(_ state: inout ReplicaState, _ choice: JournalChoice, _ disk: BrokerDisk)
+        -> Int
+    {
+        if state.writeCaching { return -1 }
+        if choice.isBypassing { return gatheredBytesMax }
+        return state.durable.isContinuous ? disk.writeBudget.largeBytes - state.durable.journaledBytes : -1
     }
 
     /// Records for which the page cache was promised never wait in the tail.
