@@ -1,6 +1,7 @@
 package import CommitLog
 package import Ports
 import Synchronization
+package import Vocabulary
 
 /// The tails of one log directory that wait for their write.
 package final class UnwrittenTails: Sendable {
@@ -24,11 +25,20 @@ package final class UnwrittenTails: Sendable {
     /// Shared by all directories.
     package let budget: TailBudget
     private let entries: Mutex<[Entry]> = Mutex([])
+    private let round: Mutex<Instant> = Mutex(Instant(nanoseconds: .min))
 
     init(budget: TailBudget) { self.budget = budget }
 
     package func add(_ tail: SegmentTail, of partition: Partition) {
         if tail.schedule() { entries.withLock { $0.append(Entry(partition: partition, tail: tail)) } }
+    }
+
+    /// When all tails are written next. The loops agree on it, or each would write the others' tails early.
+    package func nextRound(after now: Instant, intervalMs: Int64) -> Instant {
+        round.withLock { round in
+            if round <= now { round = now.adding(milliseconds: intervalMs) }
+            return round
+        }
     }
 
     package func take() -> [Entry] { entries.withLock { exchange(&$0, with: []) } }

@@ -42,8 +42,8 @@ final class TailWriter {
     /// Must follow this loop's appends to the directory.
     func didAppend() {
         if exchange(&hasTimer, with: true) { return }
-        loop.timers.schedule(at: loop.now.adding(milliseconds: loop.broker.config.tailWriteIntervalMs)) {
-            [unowned self] in
+        let round = disk.tails.nextRound(after: loop.now, intervalMs: loop.broker.config.tailWriteIntervalMs)
+        loop.timers.schedule(at: round) { [unowned self] in
             hasTimer = false
             waiting += disk.tails.take()
             start()
