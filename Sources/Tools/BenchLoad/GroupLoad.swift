@@ -40,7 +40,10 @@ package final class GroupLoad: Load {
     }
 
     package func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
-        session.receive(frame, on: link, at: now) + read(at: now)
+        let before = meter.consumed.records
+        let effects = session.receive(frame, on: link, at: now) + read(at: now)
+        if meter.consumed.records > before { meter.consumed.requests += 1 }
+        return effects
     }
 
     private func read(at now: Instant) -> [LinkEffect] {

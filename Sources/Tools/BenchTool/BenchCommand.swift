@@ -122,6 +122,9 @@ struct BenchEndToEnd: ParsableCommand {
 
     func validate() throws {
         if let groups, !(1...1000).contains(groups) { throw ValidationError("--groups must be between 1 and 1000.") }
+        if groups != nil, !topics.temporaryTopic {
+            throw ValidationError("--groups needs --temporary-topic, so that the groups and their records are new.")
+        }
         if groups != nil, consuming.verify { throw ValidationError("Consumer groups always verify checksums; leave out --verify.") }
     }
 

@@ -31,8 +31,10 @@ def test_many_producers_with_many_keys_deliver_every_record(broker: Broker, topi
 
 
 def test_each_group_reads_every_record(broker: Broker, topic: str) -> None:
-    result, _ = bench(broker, topic, "end-to-end --like-client --groups 3 --consumers 2 --partitions 4 --records 2000")
-    assert result["recordsAcknowledged"] == 2000 and result["recordsReadInAll"] == 6000
+    load = "end-to-end --like-client --groups 3 --consumers 2 --partitions 4 --records 2000"
+    assert needletail("bench", *load.split(), "-b", broker.bootstrap).returncode == 64
+    result, _ = bench(broker, topic, f"{load} --temporary-topic")
+    assert result["recordsAcknowledged"] == 2000 and result["recordsReadInAll"] == 6000 and result["requests"] >= 6
 
 
 def test_repeated_batches_hold_exactly_the_requested_records(broker: Broker, topic: str) -> None:
