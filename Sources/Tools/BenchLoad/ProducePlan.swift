@@ -34,8 +34,9 @@ package struct ProducePlan {
     package var bytesPerRecord: Int { recordSize + keyBytes }
     /// Enough values that none repeats within a compressed batch, where it would take no space.
     package var distinctValueCount: Int {
-        settings.codec == .none
-            ? 64 : max(64, min(max(settings.batchBytes, 4 << 20) / max(1, recordSize) + 1, 1 << 17))
+        let least = max(2, min(64, (16 << 20) / max(1, recordSize)))
+        return settings.codec == .none
+            ? least : max(least, min(max(settings.batchBytes, 4 << 20) / max(1, recordSize) + 1, 1 << 17))
     }
     static let keyDigits = 12
 
