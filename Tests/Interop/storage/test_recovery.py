@@ -24,17 +24,17 @@ def written(make_broker, topic):
 
 @pytest.fixture
 def journaled(make_broker, topic):
-    """The same, and a journal has what the files may lose."""
-    return write(make_broker, topic)
+    """The same, and a journal has what the files may lose. Five larger batches in flight could bypass it."""
+    return write(make_broker, topic, batch_size=30_000)
 
 
-def write(make_broker, topic, **overrides):
+def write(make_broker, topic, batch_size=50_000, **overrides):
     broker = make_broker(**{"log.segment.bytes": 1 << 20, **overrides})
     create_topic(broker.bootstrap, topic)
     chance = random.Random(1)
     records = [Record(b"%d:" % i + chance.randbytes(700), b"key %d" % (i % 10), (), RECENT + i)
                for i in range(RECORDS)]
-    offsets = ALL["confluent-kafka"].produce(broker.bootstrap, topic, 0, records, idempotent=True, batch_size=50_000)
+    offsets = ALL["confluent-kafka"].produce(broker.bootstrap, topic, 0, records, idempotent=True, batch_size=batch_size)
     assert offsets == list(range(RECORDS))
     directory = broker.partition_directory(topic)
     assert len(segment_files(directory)) >= 4
