@@ -34,14 +34,14 @@ def test_each_group_reads_every_record(broker: Broker, topic: str) -> None:
     load = "end-to-end --like-client --groups 3 --consumers 2 --partitions 4 --records 2000"
     assert needletail("bench", *load.split(), "-b", broker.bootstrap).returncode == 64
     result, _ = bench(broker, topic, f"{load} --temporary-topic")
-    assert result["recordsAcknowledged"] == 2000 and result["recordsReadInAll"] == 6000 and result["requests"] >= 6
+    assert result["recordsAcknowledged"] == 2000 and result["recordsInAll"] == 6000 and result["requests"] >= 6
 
 
 def test_repeated_batches_hold_exactly_the_requested_records(broker: Broker, topic: str) -> None:
     result, _ = bench(broker, topic, "produce --like-client --producers 3 --partitions 4 --records 10001")
     read = ["kcat", "-b", broker.bootstrap, "-C", "-t", topic, "-e", "-q", "-X", "check.crcs=true", "-f", "%p %S\n"]
     records = subprocess.check_output(read, timeout=60, text=True).splitlines()
-    assert result["recordsAcknowledged"] == len(records) == 10001
+    assert result["recordsInAll"] == len(records) == 10001
     assert set(records) == {f"{partition} 1024" for partition in range(4)}
 
 
