@@ -127,6 +127,20 @@ def device_bytes(directory: Path) -> tuple[int, int]:
     return 0, 0
 
 
+def fill_page_cache(path: Path) -> None:
+    """Reads a sparse file until no memory is free. A virtual machine fills free memory several times more slowly
+    than it reuses cached pages, which would flatter direct I/O.
+    """
+    total, buffer = proc_field("meminfo", "MemTotal") * 1024, memoryview(bytearray(32 << 20))
+    with path.open("a+b", buffering=0) as ballast:
+        ballast.truncate(total)
+        ballast.seek(0)
+        for _ in range(total // len(buffer)):  # Under a memory limit, the machine always has free memory.
+            if proc_field("meminfo", "MemFree") * 1024 < total // 50:
+                return
+            os.readv(ballast.fileno(), [buffer])
+
+
 def fsync_loop(directory: Path, seconds: float, period: float = 0) -> Figures:
     return latencies(fsync_waits(directory, seconds, period))
 

@@ -32,8 +32,11 @@ class Shape:
         if self.rate and percent != 100:
             digits = self.rate.rstrip(ascii_letters)
             lines.append(f"rate={int(digits) * percent / 100:g}{self.rate.removeprefix(digits)}")
+        self.groups = int(values.get("groups", 1))
         self.config = pairs([line.partition("=")[2] for line in lines if line.startswith("topic-config=")])
         self.command = " --".join([values["command"], *(s for s in lines if s and not s.startswith(skipped))])
+        if "groups" in values:  # They need a new topic, of which --topic is then the prefix.
+            self.command += " --temporary-topic"
 
 
 def measure(run: Run, target: Target, shape: Shape, topic: str, case: str,
@@ -49,9 +52,10 @@ def measure(run: Run, target: Target, shape: Shape, topic: str, case: str,
     steal = machine.steal_percent(ticks)
     run.settle()
     read, written = (after - before for before, after in zip(disk, machine.device_bytes(run.directory), strict=True))
-    figures = figures_of(result)
+    figures = figures_of(result) | {"MB/s": result["mbPerSecond"] / shape.groups}
     if result["recordsInAll"]:
-        records = result["warmupRecords"] + result["recordsInAll"]  # The counters span the whole command.
+        # The counters span the whole command.
+        records = (result["warmupRecords"] + result["recordsInAll"]) / shape.groups
         figures |= {"CPU µs/record": cpu / records * 1e6, "p99.9 / p50": figures["p99.9 ms"] / figures["p50 ms"]}
         if written:
             replicated = records * 1024 * len(target.pids)
