@@ -152,8 +152,8 @@ def test_one_blocked_loop_keeps_no_consumer_on_the_other(cluster, blocked):
             except ConnectionError:
                 return True
 
-        # Large enough to be read with sendfile.
-        assert writer.produce("t", 0, batch([bytes(300_000)])) == (0, 0)
+        # Large enough to bypass the journal, and so to be read with sendfile.
+        assert writer.produce("t", 0, batch([bytes(900_000)])) == (0, 0)
         assert not is_sent_away()
         cluster.hang_writes(victim)
         try:
