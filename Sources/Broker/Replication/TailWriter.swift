@@ -10,13 +10,16 @@ import Vocabulary
 final class TailWriter {
     /// The loop does not touch it until it has returned.
     final class Batch: Work, @unchecked Sendable {
+        /// The directory's other work gets a turn between steps.
+        private static let tailsPerStep: Int = 16
+
         let entries: [UnwrittenTails.Entry]
         private(set) var errors: [DiskError?] = []
 
         init(_ entries: [UnwrittenTails.Entry]) { self.entries = entries }
 
         func step() -> Bool {
-            for entry in entries {
+            for entry in entries.dropFirst(errors.count).prefix(Self.tailsPerStep) {
                 do {
                     try entry.write()
                     errors.append(nil)
@@ -24,7 +27,7 @@ final class TailWriter {
                     errors.append(error)
                 }
             }
-            return false
+            return errors.count < entries.count
         }
     }
 
