@@ -19,10 +19,11 @@ from Support.servers.certificates import Authority
 
 LIMIT, CACHED_LIMIT = "limit", "limit, page cache"
 BARE_MODES = {LIMIT: ("journal-direct", "segments"), CACHED_LIMIT: ("journal-cache",)}
-CASES = ("default", "bulk", "hundred", "groups", "tls", "threads", "steady")
+CASES = ("default", "bulk", "hundred", "groups", "tls", "threads", "steady", "quiet")
 # The other cases have the shape of their name.
 VARIANTS = {"tls": ("groups", "groups, TLS"), "threads": ("default", "default, without io_uring")}
-SHOWN = {"MB/s", "CPU µs/record"}
+# The page shows these figures too, besides the throughput or the latency, and the CPU time.
+FURTHER = {"default": {"disk bytes/byte"}, "bulk": {"disk bytes/byte", "peak MB"}, "steady": {"disk bytes/byte"}}
 LEVEL_COMPILER_SHARE = 0.03
 
 
@@ -66,6 +67,7 @@ def limit(run: Run, cases: Sequence[str] = CASES, brokers: int = 3, rounds: int 
     The limit is `bench/runner/limit.c`, in the faster of its two modes with direct I/O. Its third mode writes segments
     through the page cache, as a broker does for its consumers. Kafka is warmed until its JIT compilers take under 3% of
     its CPU time, or for `--warm-up` seconds. Each run begins with a full page cache.
+    Disk bytes are those that any process wrote to the device, per byte of each replica. Peak memory is one broker's.
     """
     def fill_page_cache() -> None:
         if not run.options.is_smoke:
@@ -87,7 +89,7 @@ def limit(run: Run, cases: Sequence[str] = CASES, brokers: int = 3, rounds: int 
     bare = BarePath(run)
     clusters = [Cluster(run, side, brokers) for side in run.sides(KAFKA)]
     for cluster in clusters if warm_up else ():
-        warm_until_level(cluster, [case for case in cases if case != "threads"] or ["default"], warm_up)
+        warm_until_level(cluster, [case for case in cases if case not in ("threads", "quiet")] or ["default"], warm_up)
     for case in cases:
         shape, title = shape_of(case, seconds, run.pick("1s", "0s")), VARIANTS.get(case, (case, case))[1]
         with ExitStack() as stack:
@@ -102,6 +104,9 @@ def limit(run: Run, cases: Sequence[str] = CASES, brokers: int = 3, rounds: int 
             sides = [partial(on_cluster, cluster, case, title, shape) for cluster in measured]
             if case in ("default", "bulk"):
                 sides += [partial(on_bare_path, name, title, shape) for name in BARE_MODES]
+            if shape.rate:
+                run.await_quiet_disk()
             for side in run.alternate(sides, rounds):
                 name, figures = side()
-                run.table.add(title, figures, name, figures.keys() - ({"p99 ms"} if shape.rate else SHOWN))
+                shown = {"p99 ms" if shape.rate else "MB/s", "CPU µs/record", *FURTHER.get(case, ())}
+                run.table.add(title, figures, name, figures.keys() - shown)

@@ -49,7 +49,7 @@ def measure(run: Run, target: Target, shape: Shape, topic: str, case: str,
     with observer or nullcontext():
         result = target.bench(f"{shape.command} --topic={topic}", allow_failure=True)
     cpu, idle, seconds = target.cpu_seconds() - cpu, machine.idle_seconds() - idle, time.monotonic() - began
-    steal = machine.steal_percent(ticks)
+    steal, dirty = machine.steal_percent(ticks), machine.proc_field("meminfo", "Dirty") * 1024
     run.settle()
     read, written = (after - before for before, after in zip(disk, machine.device_bytes(run.directory), strict=True))
     figures = figures_of(result) | {"MB/s": result["mbPerSecond"] / shape.groups}
@@ -66,6 +66,7 @@ def measure(run: Run, target: Target, shape: Shape, topic: str, case: str,
     for applies, text in ((has_failed, "records failed"), (result["clientBottleneck"], CLIENT_BOUND),
                           (result["recordsPerSecond"] < 0.95 * rate, "the load did not reach its rate"),
                           (steal > 10, "the virtual machine lost over 10% of its CPU time to its host"),
+                          (not rate and dirty > written / 4 > 0, "over a quarter of the bytes had not reached the disk"),
                           (rate and idle < seconds / 10, "the cores were saturated")):
         if applies:
             run.table.note(case, target.name, text)
