@@ -4,8 +4,8 @@ import time
 from collections.abc import Sequence
 from contextlib import ExitStack
 
+from runner.bare_path import BarePath
 from runner.experiment import experiment
-from runner.experiments.shapes import bench_disk
 from runner.machine import during
 from runner.perf_tools import RECORD_BYTES, PerfTools
 from runner.run import Run
@@ -21,7 +21,13 @@ TOLERANCES = {("fixed rate", "MB/s"): (0.1, 0), ("fixed rate", "p50 ms"): (0.5, 
 
 def measure_cluster(run: Run, tools: PerfTools, targets: list[Target], rounds: int, seconds: float) -> None:
     brokers, backlog = len(targets[0].pids), run.pick(300_000, 1000)
-    suffix = f", {brokers} brokers" if brokers > 1 else ""
+    suffix, bare = f", {brokers} brokers" if brokers > 1 else "", BarePath(run)
+
+    def produce(case: str, target: Target, topic: str) -> None:
+        rate = tools.produce(target, topic, backlog // 8)["MB/s"] * 1e6 / RECORD_BYTES
+        figures = tools.produce(target, topic, int(rate * seconds) + 1)
+        run.table.add(case, figures, target.name, figures.keys() - {"MB/s", "CPU µs/record"})
+
     # A disk that discards deleted blocks stalls fsyncs for a while, so latency comes before the large runs.
     time.sleep(run.pick(15, 0))
     for target in run.alternate(targets, rounds):
@@ -32,13 +38,11 @@ def measure_cluster(run: Run, tools: PerfTools, targets: list[Target], rounds: i
         case = f"produce, {partitions} partition{'s' * (partitions > 1)}{suffix}"
         for target in run.alternate(targets, rounds):
             with target.topic(partitions) as topic:
-                rate = tools.produce(target, topic, backlog // 8)["MB/s"] * 1e6 / RECORD_BYTES
-                figures = tools.produce(target, topic, int(rate * seconds) + 1)
-            run.table.add(case, figures, target.name, figures.keys() - {"MB/s", "CPU µs/record"})
-            if target is targets[0] and brokers == 1:
-                rows = bench_disk(run, run.pick("300ms", "1ms"))["durableLog"]
-                row = next(row for row in rows if row["partitions"] == partitions)
-                run.table.add(case, {"MB/s": row[row["best"]]["mbPerSecond"]}, "bare loop")
+                produce(case, target, topic)
+            if target is targets[0]:
+                run.settle()
+                with bare.start("limit", "journal-direct", brokers, partitions) as limit:
+                    produce(case, limit, "load")
     for target in targets:
         target.create("backlog", 6)
         target.bench(f"produce --topic=backlog --like-client --in-flight=1 --batch-bytes=256KiB --records={backlog}")
@@ -54,7 +58,7 @@ def measure_cluster(run: Run, tools: PerfTools, targets: list[Target], rounds: i
 def one_broker(run: Run, brokers: Sequence[int] = (1,), rounds: int = 3, seconds: float = 5,
                warm_up: float = 25) -> None:
     """Kafka's perf tools, with one producer or consumer and 1 KiB records.
-    The bare loop is the fastest durable log of `needletail bench disk`.
+    The limit is what the same producer gets from the bare write path, with a journal and direct I/O.
     """
     tools = PerfTools(run)
     for count in brokers:
