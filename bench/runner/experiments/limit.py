@@ -35,6 +35,7 @@ class Cluster:
         addresses = [f"127.0.0.1:{free_port()}" for _ in servers.servers]
         for server, address in zip(servers.servers, addresses, strict=True):
             server.properties["listeners"] += f",SSL://{address}"
+            server.properties["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT"
         keys = authority.broker_properties(authority.issue("broker"))
         self.plain = run.start(servers, side, RETENTION_CHECKS | run.steady_roles | keys | (properties or {}))
         self.tls = replace(self.plain, bootstrap=",".join(addresses), client_properties=authority.client_config())
@@ -47,8 +48,10 @@ def shape_of(case: str, seconds: float, warmup: str) -> Shape:
     return Shape(VARIANTS.get(case, (case,))[0], f"{seconds * 1000:.0f}ms", warmup)
 
 
-def warm_until_level(cluster: Cluster, cases: Sequence[str], seconds_max: float) -> None:
-    """Repeats the cases until the JIT compilers are nearly idle. A broker without one runs them once."""
+def warm_until_level(cluster: Cluster, cases: Sequence[str], seconds_max: float) -> bool:
+    """Repeats the cases until the JIT compilers are nearly idle, and returns whether they are.
+    A broker without one runs them once.
+    """
     for _ in machine.during(seconds_max):
         compiled, spent = sum(map(machine.compiler_seconds, cluster.plain.pids)), cluster.plain.cpu_seconds()
         for case in cases:
@@ -57,10 +60,11 @@ def warm_until_level(cluster: Cluster, cases: Sequence[str], seconds_max: float)
                 cluster.target(case).bench(f"{shape.command} --topic={topic}", allow_failure=True)
         compiled = sum(map(machine.compiler_seconds, cluster.plain.pids)) - compiled
         if compiled <= LEVEL_COMPILER_SHARE * (cluster.plain.cpu_seconds() - spent):
-            return
+            return True
+    return False
 
 
-@experiment(25, {"cases": ["default", "tls", "threads"], "brokers": 1, "warm_up": 0}, cases=CASES)
+@experiment(35, {"cases": ["default", "tls", "threads"], "warm_up": 0}, cases=CASES)
 def limit(run: Run, cases: Sequence[str] = CASES, brokers: int = 3, rounds: int = 3, seconds: float = 8,
           warm_up: float = 600) -> None:
     """Three replicas and 1 KiB records, beside the least that a durable write path costs on the machine.
@@ -89,7 +93,9 @@ def limit(run: Run, cases: Sequence[str] = CASES, brokers: int = 3, rounds: int 
     bare = BarePath(run)
     clusters = [Cluster(run, side, brokers) for side in run.sides(KAFKA)]
     for cluster in clusters if warm_up else ():
-        warm_until_level(cluster, [case for case in cases if case not in ("threads", "quiet")] or ["default"], warm_up)
+        loads = [case for case in cases if case not in ("threads", "quiet")] or ["default"]
+        if not warm_until_level(cluster, loads, warm_up):
+            run.table.note("warm-up", cluster.plain.name, "its JIT compilers were still busy at the end")
     for case in cases:
         shape, title = shape_of(case, seconds, run.pick("1s", "0s")), VARIANTS.get(case, (case, case))[1]
         with ExitStack() as stack:
