@@ -53,12 +53,12 @@ def measure(run: Run, target: Target, shape: Shape, topic: str, case: str,
     run.settle()
     read, written = (after - before for before, after in zip(disk, machine.device_bytes(run.directory), strict=True))
     figures = figures_of(result) | {"MB/s": result["mbPerSecond"] / shape.groups}
+    # The counters span the whole command.
+    records = (result["warmupRecords"] + result["recordsInAll"]) / shape.groups
+    replicated = records * 1024 * len(target.pids)
     if result["recordsInAll"]:
-        # The counters span the whole command.
-        records = (result["warmupRecords"] + result["recordsInAll"]) / shape.groups
         figures |= {"CPU µs/record": cpu / records * 1e6, "p99.9 / p50": figures["p99.9 ms"] / figures["p50 ms"]}
         if written:
-            replicated = records * 1024 * len(target.pids)
             figures |= {"disk bytes/byte": written / replicated, "disk read MB/s": read / seconds / 1e6}
     if has_failed := result["errors"] or result["failedRecords"] or not result["recordsInAll"]:
         run.failures.append(f"{case} on {target.name}: {result['errors'] or 'records were not delivered'}")
@@ -66,7 +66,7 @@ def measure(run: Run, target: Target, shape: Shape, topic: str, case: str,
     for applies, text in ((has_failed, "records failed"), (result["clientBottleneck"], CLIENT_BOUND),
                           (result["recordsPerSecond"] < 0.95 * rate, "the load did not reach its rate"),
                           (steal > 10, "the virtual machine lost over 10% of its CPU time to its host"),
-                          (not rate and dirty > written / 4 > 0, "over a quarter of the bytes had not reached the disk"),
+                          (not rate and dirty > replicated / 4, "over a quarter of the bytes had not reached the disk"),
                           (rate and idle < seconds / 10, "the cores were saturated")):
         if applies:
             run.table.note(case, target.name, text)
