@@ -25,7 +25,7 @@ from runner.run import Options, Run, Unavailable
 from runner.table import Table
 from Support.broker import binary
 
-HEADLINE = ["one-broker", "shapes", "tool-check", "request-cost"]
+HEADLINE = ["one-broker", "limit", "tool-check", "request-cost"]
 
 
 def program(text: str) -> Path:

@@ -15,12 +15,12 @@ class Row:
 
 
 ROWS = [
-    Row("three replicas, default producers, MB/s", "shapes", "default", "MB/s", True),
-    Row("three replicas, large batches, MB/s", "shapes", "bulk", "MB/s", True),
-    Row("three replicas, p99 from producer to consumer at 20 MB/s, ms", "shapes", "steady", "p99 ms"),
-    Row("the same at 200 records/s, ms", "shapes", "quiet", "p99 ms"),
-    Row("three replicas, disk bytes written per byte at 20 MB/s", "shapes", "steady", "disk bytes/byte"),
-    Row("three replicas, peak memory of a broker, MB", "shapes", "bulk", "peak MB"),
+    Row("three replicas, default producers, MB/s", "limit", "default", "MB/s", True),
+    Row("three replicas, large batches, MB/s", "limit", "bulk", "MB/s", True),
+    Row("three replicas, p99 from producer to consumer at 20 MB/s, ms", "limit", "steady", "p99 ms"),
+    Row("the same at 200 records/s, ms", "limit", "quiet", "p99 ms"),
+    Row("three replicas, disk bytes written per byte at 20 MB/s", "limit", "steady", "disk bytes/byte"),
+    Row("three replicas, peak memory of a broker, MB", "limit", "bulk", "peak MB"),
     Row("one broker, one Java producer, 6 partitions, MB/s", "one-broker", "produce, 6 partitions", "MB/s", True),
     Row("one broker with TLS, CPU µs per 200 B record", "production", "TLS, lz4", "CPU µs/record"),
     Row("one broker on a model of AWS's gp3 volume, four producers, MB/s", "volumes", "gp3 model, default", "MB/s",

@@ -102,7 +102,7 @@ def test_the_summary_marks_the_better_median():
 | default | MB/s | 1,054 (48.7 to 2,000) | 84.2 | 20 (18.8 to 21.1)† |
 | bulk | MB/s | 102 | 120 | 100 |
 | quiet | p99 ms | 136 (23.1 to 249) | 2.38 | 32.6 |"""
-    figures = [line.split(" | ")[1:] for line in summary.table({"shapes": shapes}).splitlines()[2:]]
+    figures = [line.split(" | ")[1:] for line in summary.table({"limit": shapes}).splitlines()[2:]]
     assert figures == [["**1,054**", "20† |"], ["102", "100 |"], ["136", "**32.6** |"]]
 
 
