@@ -12,6 +12,9 @@ final class ElectLeadersHandler: AnyBrokerHandler {
     /// Below the clients' default `request.timeout.ms`, so that they learn the cause.
     private static let retryMaxMs: Int32 = 15_000
 
+    /// As in Kafka, the metadata can name the new leaders only after the response. That should be rare.
+    private static let handoverWaitMs: Int64 = 500
+
     private let loop: ControlEnvironment
     private let controller: ControllerClient
 
@@ -51,8 +54,23 @@ final class ElectLeadersHandler: AnyBrokerHandler {
             if request.topicPartitions == nil, reply.version >= 1 {
                 response.errorCode = outcome.error?.code.rawValue ?? 0
             }
-            reply.send(response)
+            send(
+                response, reply, by: reply.context.deadline(afterMs: request.timeoutMs),
+                waitMs: Self.handoverWaitMs)
         }
+    }
+
+    /// Waits for the handovers that the elections have begun.
+    private func send(_ response: Response, _ reply: Reply<Response>, by deadline: Instant, waitMs: Int64) {
+        let isHandingOver: Bool = response.replicaElectionResults.contains { topic in
+            topic.partitionResult.contains {
+                let state = loop.image.partition(
+                    TopicPartition(topic: topic.topic, partition: $0.partitionId))
+                return $0.errorCode == 0 && state.map { $0.nextLeader != .none } == true
+            }
+        }
+        guard isHandingOver, waitMs > 0, loop.now < deadline else { return reply.send(response) }
+        loop.after(ms: 5) { [unowned self] in send(response, reply, by: deadline, waitMs: waitMs - 5) }
     }
 
     /// Nil: all partitions.

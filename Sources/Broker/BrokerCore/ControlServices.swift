@@ -97,7 +97,7 @@ package final class ControlServices: LoopService {
         mailboxes.open(PartitionProposal.self, receive: isr.add)
         mailboxes.open(RetentionPermit.self, receive: maintenance.apply)
         mailboxes.open(StopNotice.self) { [self] in
-            lifecycle.handOverLeadership(roles, controllerWaitMs: $0.controllerWaitMs)
+            lifecycle.handOverLeadership(controllerWaitMs: $0.controllerWaitMs)
         }
         mailboxes.open(DiskEvent.self) { [self] in
             switch $0 {

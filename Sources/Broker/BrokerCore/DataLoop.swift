@@ -108,11 +108,6 @@ package final class DataLoop {
 
     package var hasForwardedWrites: Bool { peers.hasDrainingRequests }
 
-    /// A successor ends its handover when this broker refuses a fetch, for which it may have to connect first.
-    package func isHandingOver(at now: Instant) -> Bool {
-        now < loop.broker.quorum.lastHandoverAt.adding(milliseconds: 100)
-    }
-
     /// Removes a connection that moves to its `targetLoop`. Pass the result to that loop's `adopt`.
     package func release(_ connection: BrokerConnection) -> RequestOrigin {
         connection.isClosed = true

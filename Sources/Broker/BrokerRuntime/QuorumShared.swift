@@ -16,20 +16,13 @@ package final class QuorumShared: Sendable {
 
     /// The longest time for which a leader that is stopping keeps its role, so that its successor can catch up.
     package static let handoverMaxMs: Int64 = 10_000
-    /// Before that, how long it waits for the followers of a new leadership to fetch.
-    package static let firstFetchWaitMs: Int64 = 2000
 
     private let handoverNanoseconds: Atomic<Int64> = Atomic(.min / 2)
-    /// When this broker last began to hand over a partition.
+    /// When this broker last handed over a partition.
     package var lastHandoverAt: Instant {
         get { Instant(nanoseconds: handoverNanoseconds.load(ordering: .relaxed)) }
         set { handoverNanoseconds.store(newValue.nanoseconds, ordering: .relaxed) }
     }
-
-    private let successorsAreElected = Atomic(false)
-
-    /// The controller has responded to the shutdown, or is no longer awaited. The new leaders may still be catching up.
-    package var hasSuccessors: Bool { successorsAreElected.load(ordering: .acquiring) }
 
     private let leadsNothing = Atomic(false)
 
@@ -77,8 +70,6 @@ package final class QuorumShared: Sendable {
     package func lockOut() { wasRefused.store(true, ordering: .releasing) }
 
     package func beginStopping() { stopWasRequested.store(true, ordering: .relaxed) }
-
-    package func successorsElected() { successorsAreElected.store(true, ordering: .releasing) }
 
     package func handedOver() { leadsNothing.store(true, ordering: .releasing) }
 

@@ -51,7 +51,7 @@ package struct ClusterFeature: Feature {
         )
     }
 
-    /// The metadata names the new leader from the start, so only this broker can tell. Commands wait for this code.
+    /// Commands wait for this code, since their user may not be allowed to see the partitions.
     private func handovers(on loop: LoopEnvironment) -> [StatusProblem] {
         let topology: Topology = loop.topology
         // The controller moves the leaderships soon after a maintenance has begun, unless no replica can take them.
@@ -68,7 +68,8 @@ package struct ClusterFeature: Feature {
                 + topic.partitions.count {
                     guard let replica = $0, replica.isLed else { return false }
                     guard let state = topology.image.partitions[replica.key] else { return true }
-                    return state.leader != loop.nodeID || isLeaving && state.isr.count > 1
+                    return state.leader != loop.nodeID || state.nextLeader != .none
+                        || isLeaving && state.isr.count > 1
                 }
         }
         if count == 0 { return [] }

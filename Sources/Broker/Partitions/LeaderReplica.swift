@@ -73,9 +73,6 @@ package struct LeaderReplica: Sendable {
     /// agreed, and may elect it. So does one that is proposed to leave, until that is committed. Source: KIP-497.
     private enum Standing { case out, joining, inSync }
 
-    /// The broker is shutting down, and this is what the partition does meanwhile.
-    private enum Shutdown { case takesWrites, rejectsWrites }
-
     private struct Follower {
         let id: BrokerID
         var report = FollowerReport(end: 0, durable: 0)
@@ -111,19 +108,16 @@ package struct LeaderReplica: Sendable {
     private var inSyncMin: Int
     private var inSyncLimit = Int.max
     /// The replicas that a reassignment adds, until they are in sync.
-    var filling: [BrokerID] = []
-    /// The follower that is to lead once the reassignment ends.
-    var successor: BrokerID?
+    var fillingCount: Int = 0
+    /// The broker is shutting down. A follower that joined now would be elected next, perhaps without the last records.
+    var isStopping: Bool = false
     /// The end of the last records whose producer did not wait for the commit.
     var acknowledgedEnd: Offset = 0
-    /// The log end when the high watermark last stood still.
-    private var backlogEnd: Offset = 0
     private var followers: [Follower] = []  // Sorted by id, so that effects come in one order.
     /// Since when `checked` has seen uncommitted records at this high watermark.
     private var waitingSince: Instant?
     private var areCommitsStalled = false
     private static let stallMs: Int64 = 1000
-    private var shutdown: Shutdown?
     private var isProposing = false
     /// The last proposal added a follower and was refused.
     private var wasExpansionRefused = false
@@ -221,7 +215,7 @@ package struct LeaderReplica: Sendable {
         } else {
             followers[i].pace.reset()
         }
-        if followers[i].standing == .out, reached >= highWatermark, lacksUncommittedBacklog(followers[i]), !mayEndMove(id) {
+        if followers[i].standing == .out, reached >= highWatermark, lacksUncommittedBacklog(followers[i]) {
             followers[i].backlog.note(lag: endOffset - reached, at: now)
         }
         guard followers[i].standing != .inSync, joins(followers[i]), mayPropose(at: now) else { return advanceHighWatermark() }
@@ -233,29 +227,14 @@ package struct LeaderReplica: Sendable {
     private func joins(_ follower: Follower) -> Bool {
         follower.standing != .inSync && position(of: follower) >= max(highWatermark, termStart, follower.rejoinsAt)
             && follower.report.start >= startOffset && isAdmissible(follower) && !lacksUncommittedBacklog(follower)
-            && !wouldLeadWithoutRecords(follower)
+            && !isStopping
     }
 
-    /// A follower that joins during a shutdown is elected next, and the leader may no longer wait for it.
-    private func wouldLeadWithoutRecords(_ follower: Follower) -> Bool {
-        shutdown == .takesWrites || shutdown == .rejectsWrites && follower.report.end < promisedEnd
-    }
-
-    /// The high watermark can stand while acks=1 writes go on. A replica that joined there and then led would delete them all.
-    /// Unless it may end a move, it is held back only while it gains: it may be slow or throttled, and nothing commits without it.
+    /// Below the minimum ISR, acks=1 writes pile up above the high watermark. A replica that joined there would lose them
+    /// all in a failover. It is held back only while it gains: it may be slow or throttled, and nothing commits without it.
     private func lacksUncommittedBacklog(_ follower: Follower) -> Bool {
-        guard acknowledgedEnd > highWatermark else { return false }
-        guard mayEndMove(follower.id) else {
-            return isBelowMinimum && isLagging(follower) && !follower.pace.isAwaited && !follower.backlog.isOverdue
-        }
-        let end = min(acknowledgedEnd, isBelowMinimum || areCommitsStalled ? endOffset : backlogEnd)
-        guard end > highWatermark else { return false }
-        if position(of: follower) < end, !follower.pace.isAwaited { return true }
-        // The successor may be the member that has stalled. As the leader, it would keep what it has not fsynced yet.
-        return !isBelowMinimum && followers.contains { $0.id == successor && $0.standing == .inSync && $0.report.end < end }
+        acknowledgedEnd > highWatermark && isBelowMinimum && isLagging(follower) && !follower.pace.isAwaited && !follower.backlog.isOverdue
     }
-
-    private func mayEndMove(_ id: BrokerID) -> Bool { successor != nil && (filling.isEmpty || filling.contains(id)) }
 
     private var isBelowMinimum: Bool { inSyncCount < requiredInSync(inSyncMin) }
 
@@ -268,7 +247,7 @@ package struct LeaderReplica: Sendable {
     }
 
     private var earlyRemovalFloor: Int {
-        PartitionState.earlyRemovalFloor(replicas: count - filling.count, requiredInSync: requiredInSync(inSyncMin))
+        PartitionState.earlyRemovalFloor(replicas: count - fillingCount, requiredInSync: requiredInSync(inSyncMin))
     }
 
     private mutating func expireTimers(at now: Instant) {
@@ -354,19 +333,13 @@ package struct LeaderReplica: Sendable {
         !ids.isEmpty && ids.count == followers.count && followers.allSatisfy { ids.contains($0.id) && !isLagging($0) }
     }
 
-    /// Once the next ISR has every record, its reports also complete the acks=all writes.
-    func handoverProgress(to next: PartitionState) -> HandoverProgress {
-        var progress = HandoverProgress(isSafe: true)
-        guard highWatermark < endOffset else { return progress }
-        for follower in followers where next.mayElect(follower.id) {
-            if isLagging(follower) { progress.awaitsFollowers = true }
-            // Any of them may lead next, before it has copied from the successor.
-            if follower.report.end < (follower.id == next.leader ? endOffset : promisedEnd) { progress.isSafe = false }
-            guard follower.id == next.leader || next.leader == .none else { continue }
-            progress.position = follower.report.end.value
-            if max(highWatermark, follower.report.end) < promisedEnd { progress.risksRecords = true }
+    /// A member of the ISR has the committed records, even before its first report.
+    package func progress(of next: BrokerID) -> Handover.Progress {
+        guard let follower = followers.first(where: { $0.id == next && $0.standing == .inSync }) else {
+            invariantFailed("the next leader \(next) is not in sync")
         }
-        return progress
+        return Handover.Progress(
+            position: max(highWatermark, follower.report.end), logEnd: endOffset, awaitsCommit: highWatermark < endOffset && !isBelowMinimum)
     }
 
     /// The end of the uncommitted records that this or an earlier leader may have acknowledged, or 0.
@@ -376,25 +349,14 @@ package struct LeaderReplica: Sendable {
     }
 
     /// Below the minimum ISR, followers outside it may be eligible leaders (KIP-966).
-    private var hasELR: Bool { inSyncCount < requiredInSync(inSyncMin) }
+    private func successors(running: [BrokerID]) -> [Follower] { followers.filter { $0.standing != .out || isBelowMinimum && running.contains($0.id) } }
 
-    private func successors(running: [BrokerID]) -> [Follower] { followers.filter { $0.standing != .out || hasELR && running.contains($0.id) } }
-
-    /// - Returns: whether the writes must end, because a follower can be elected.
-    mutating func prepareShutdown(running: [BrokerID]) -> Bool {
-        if shutdown != .rejectsWrites { shutdown = successors(running: running).isEmpty ? .takesWrites : .rejectsWrites }
-        return shutdown == .rejectsWrites
-    }
-
-    mutating func endWrites() { shutdown = .rejectsWrites }
+    func hasSuccessors(running: [BrokerID]) -> Bool { !successors(running: running).isEmpty }
 
     func lagOfSuccessors(running: [BrokerID]) -> Int64 { successors(running: running).reduce(0) { $0 + max(0, promisedEnd - $1.report.end) } }
 
     /// A replica that can be elected lacks records that may have been acknowledged with acks=1.
-    var risksAcknowledged: Bool { followers.contains { ($0.standing != .out || hasELR) && $0.report.end < promisedEnd } }
-
-    /// Each in-sync follower has fetched in this leader epoch.
-    var hasHeardFromISR: Bool { followers.allSatisfy { $0.standing != .inSync || $0.report.brokerEpoch >= 0 } }
+    var risksAcknowledged: Bool { followers.contains { ($0.standing != .out || isBelowMinimum) && $0.report.end < promisedEnd } }
 
     /// How many records the slowest follower lacks.
     package var lagMax: Int64 { followers.map { max(0, endOffset - $0.report.end) }.max() ?? 0 }
@@ -452,8 +414,6 @@ package struct LeaderReplica: Sendable {
 
     /// While too few are in sync it stands still: what they alone have could be lost with them (KIP-966).
     private mutating func advanceHighWatermark() -> Effects {
-        let isBelowMinimum = isBelowMinimum
-        if isBelowMinimum || areCommitsStalled { backlogEnd = endOffset }
         if isBelowMinimum { return Effects(highWatermark: nil) }
         var lowest = writeCaching ? endOffset : durableOffset
         let counts = { (standing: Standing) in standing == .inSync || standing == .joining && !Canary.passesJoining.isChosen }

@@ -33,10 +33,7 @@ extension Partition {
     /// - Parameter loop: woken when more of the log is durable.
     package func position(replicated: Offset? = nil, waking loop: LoopID? = nil) -> FollowerPosition? {
         withReader { state, reader in
-            if let replicated {
-                state.leaderReplicatedOffset = replicated
-                state.handover.leaderServed()
-            }
+            if let replicated { state.leaderReplicatedOffset = replicated }
             guard state.followed != .none, let reader else { return nil }
             let history = reader.history
             if let loop { state.awaitOffset(history.endOffset, by: loop) }

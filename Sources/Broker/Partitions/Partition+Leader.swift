@@ -70,7 +70,8 @@ extension Partition {
     /// Unless `isDueAgain`, the next append lists the partition in `awaitingCommit`.
     package func checkISR(stalled: [BrokerID], in epoch: LeaderEpoch?, at now: Instant) -> ISRUpdate {
         withState { state in
-            let current = epoch == state.leaderEpoch ? stalled : []
+            // A handover has its own limit on a stall.
+            let current = epoch == state.leaderEpoch && !state.blocks.contains(.handover) ? stalled : []
             let (proposal, wake) = state.step(.checked(at: now, stalled: current), proposingFor: key)
             return (proposal, state.renewWatch(), wake)
         }

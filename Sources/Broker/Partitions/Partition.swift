@@ -224,12 +224,12 @@ package final class Partition: Sendable {
     /// - Returns: whether those are committed. A follower can fetch them again.
     package func close() -> Bool {
         withReader { state, reader in
-            state.isClosedForMove = true
+            state.blocks.insert(.logMove)
             return !state.isLeader || state.highWatermark >= reader?.endOffset ?? 0
         }
     }
 
-    package func reopen() { withState { $0.isClosedForMove = false } }
+    package func reopen() { withState { $0.blocks.set(.logMove, false) } }
 
     /// - Returns: nil if the replica is offline or its log is closed, or while a write is in progress.
     package func release(_ reason: String) -> Released? {
@@ -282,7 +282,7 @@ package final class Partition: Sendable {
     package var epochLed: LeaderEpoch? { withState { $0.isLed ? $0.leaderEpoch : nil } }
     package var isSuspended: Bool { withState { $0.isSuspended } }
     /// Stays true once another `Partition` has taken over.
-    package var isClosedForMove: Bool { withState { $0.isClosedForMove } }
+    package var isClosedForMove: Bool { withState { $0.blocks.contains(.logMove) } }
     /// Nil when offline.
     package var reader: LogReader? { withReader { $1 } }
     /// -1 when offline.

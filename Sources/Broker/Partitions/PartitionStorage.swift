@@ -96,7 +96,7 @@ package struct PartitionStorage {
         try partition.tryFiles { files throws(DiskError) -> Void? in
             guard let log = files.log, partition.offlineReason == nil else { return nil }
             let isSettled = partition.withState {
-                min($0.highWatermark, $0.durable.inFiles) >= log.endOffset && !$0.isClosedForMove
+                min($0.highWatermark, $0.durable.inFiles) >= log.endOffset && !$0.blocks.contains(.logMove)
             }
             guard closesLogs, isSettled, !files.isSyncing, let table = partition.disk.closedLogs,
                 let closed = try ClosedLog.close(log, in: table, owner: partition)

@@ -41,21 +41,16 @@ struct ReplicaState: Sendable {
     private var commitWaiters: LoopMask = 0
     private var appendWaiters: LoopMask = 0
     private(set) var writeCaching: Bool
-    /// The broker's metadata is stale, so the replica serves nothing, whatever its role.
-    private(set) var isSuspended: Bool = false
-    /// Another broker leads, but the role cannot change before a write has ended.
-    private var hasResigned: Bool = false
+    var blocks: WriteBlocks = []
+    /// Set while the controller names this replica as the leader, and another as the next.
+    private(set) var handover: Handover?
     /// Followers were sent a replicated offset that a replica outside the ISR held back.
     private var hasSentLaggingOffset: Bool = false
     /// The control loop checks the ISR for stalls.
     private var isWatched: Bool = false
     private var isOutsideISR: Bool = false
-    /// The broker may no longer wait for followers, so a later leader epoch takes no writes.
-    private var isShuttingDown: Bool = false
     /// The log end after the last append that was catching up.
     var backlogEnd: Offset = 0
-    var isClosedForMove: Bool = false
-    var handover: HandoverState = HandoverState()
     /// The last replicated offset that this follower received.
     var leaderReplicatedOffset: Offset = 0
     var membership: ISRMembership = ISRMembership()
@@ -68,7 +63,8 @@ struct ReplicaState: Sendable {
     }
 
     var isLeader: Bool { if case .leader = role { true } else { false } }
-    var isLed: Bool { isLeader && !isSuspended && !hasResigned }
+    var isLed: Bool { isLeader && blocks.isDisjoint(with: .resigning) }
+    var isSuspended: Bool { blocks.contains(.staleMetadata) }
     var isOffline: Bool { if case .offline = role { true } else { false } }
     var followed: BrokerID { if case .follower(let leader) = role { leader } else { .none } }
     private var isFollower: Bool { !isLeader && !isOffline }
@@ -87,9 +83,16 @@ struct ReplicaState: Sendable {
         defer { checkInvariants() }
         let (isNewEpoch, wasInSync) = (state.leaderEpoch > leaderEpoch, membership.isInSync)
         if isNewEpoch {
-            (leaderEpoch, hasResigned) = (state.leaderEpoch, false)
-            handover.beginEpoch(asLeader: state.leader == broker)
+            leaderEpoch = state.leaderEpoch
+            blocks.remove(.deposed)
         }
+        let next: BrokerID = state.leader == broker ? state.nextLeader : .none
+        if isNewEpoch || next != handover?.next {
+            handover = next == .none ? nil : Handover(to: next)
+        } else if state.partitionEpoch > partitionEpoch {
+            handover?.partitionChanged()
+        }
+        blockWritesForHandover()
         (partitionEpoch, self.broker, proposalInFlight) = (state.partitionEpoch, broker, nil)
         isOutsideISR = !state.isr.contains(broker)
         membership.update(to: state, on: broker, log: log, hasRemoteLog: tier.isUsed)
@@ -105,27 +108,25 @@ struct ReplicaState: Sendable {
         }
         // Waiters from an earlier epoch keep waiting, because the records are the same.
         if isElected {
+            let isStopping: Bool = leader?.isStopping == true
             role = .leader
             leader = LeaderReplica(
                 endOffset: log.end, durableOffset: durable.value, highWatermark: highWatermark,
                 writeCaching: writeCaching, inSyncMin: inSyncMin, startOffset: log.start)
-            if isShuttingDown {
-                leader?.endWrites()
-                handover.phase = .stopped
-            }
+            leader?.isStopping = isStopping
         }
         return applyISR(of: state)
     }
 
     mutating func resignIfDeposed(by state: PartitionState) -> LoopMask {
         guard isLeader, state.leaderEpoch > leaderEpoch, state.leader != broker else { return 0 }
-        hasResigned = true
+        blocks.insert(.deposed)
         return takeAllWaiters()
     }
 
     mutating func setSuspended(_ isSuspended: Bool) -> LoopMask {
         if self.isSuspended == isSuspended { return 0 }
-        self.isSuspended = isSuspended
+        blocks.set(.staleMetadata, isSuspended)
         leader?.resume()
         return takeAllWaiters()
     }
@@ -143,7 +144,8 @@ struct ReplicaState: Sendable {
     /// Continues with a log that has the same records, all of them durable.
     mutating func resumeAfterMove(logEnd: Offset) {
         (durable, commitWaiters, appendWaiters) = (DurableOffset(logEnd), 0, 0)
-        (isClosedForMove, isSuspended, isWatched) = (false, false, false)
+        blocks.subtract([.logMove, .staleMetadata])
+        isWatched = false
         truncations += 1
         _ = durableMoved()
         checkInvariants()
@@ -166,6 +168,9 @@ struct ReplicaState: Sendable {
         invariant(
             leader?.highWatermark == (isLeader ? highWatermark : nil),
             "the leader state does not match the role \(role) at high watermark \(highWatermark)")
+        invariant(
+            handover == nil || handover?.phase == .stalled || blocks.contains(.handover),
+            "writes continue during a handover")
         invariant(isLeader || appendWaiters == 0, "followers wait at a replica with the role \(role)")
         invariant(!tier.isRestoring || role == .preparing || isOffline, "restoring in the role \(role)")
         invariant(durable.inFiles <= durable.value, "offset \(durable.inFiles) is synced but not durable")
@@ -254,10 +259,26 @@ struct ReplicaState: Sendable {
         return (proposalInFlight, wake)
     }
 
-    /// - Returns: whether this is a leader whose writes must end.
+    mutating func advanceHandover(of key: TopicIDPartition, at now: Instant) -> PartitionProposal? {
+        guard let next = handover?.next, !isOffline else { return nil }
+        let progress: Handover.Progress? = leader?.progress(of: next)
+        let isComplete: Bool = handover?.step(progress, at: now) == true
+        blockWritesForHandover()
+        return isComplete
+            ? PartitionProposal(
+                partition: key, leaderEpoch: leaderEpoch, partitionEpoch: partitionEpoch, isr: []) : nil
+    }
+
+    private mutating func blockWritesForHandover() {
+        blocks.set(.handover, handover.map { $0.phase != .stalled } ?? false)
+    }
+
+    /// A follower is blocked too, because the controller may not know of the shutdown yet, and elect it.
+    /// - Returns: whether this is a leader whose writes have ended.
     mutating func prepareShutdown(running: [BrokerID]) -> Bool {
-        isShuttingDown = true
-        return leader?.prepareShutdown(running: running) == true
+        leader?.isStopping = true
+        if leader?.hasSuccessors(running: running) != false { blocks.insert(.shutdown) }
+        return isLeader && blocks.contains(.shutdown)
     }
 
     mutating func refused(_ proposal: PartitionProposal, at now: Instant) -> LoopMask {
@@ -279,11 +300,7 @@ struct ReplicaState: Sendable {
     private mutating func applyISR(of state: PartitionState) -> LoopMask {
         let (followers, isr) = (state.replicas.filter { $0 != broker }, state.isr.filter { $0 != broker })
         let (wasIdle, before) = (leader?.areCaughtUp(followers) ?? false, highWatermark)
-        let filling = state.adding.filter { !state.isr.contains($0) }
-        let first =
-            state.removing.contains(state.leader) || !filling.isEmpty ? state.targetReplicas.first : nil
-        leader?.successor = first == state.leader ? nil : first
-        leader?.filling = filling
+        leader?.fillingCount = state.fillingCount
         let wake = step(.committed(followers: followers, isr: isr, inSyncLimit: state.inSyncLimit))
         // Followers are woken if the replicated offset may have changed.
         if wasIdle, highWatermark == before, !hasSentLaggingOffset { return wake }
@@ -332,7 +349,7 @@ struct ReplicaState: Sendable {
             .notLeader("this broker's metadata is stale, and \(id) may have another leader")
         case .preparing, .follower(of: .none): .notLeader("\(id) has no leader")
         case .follower(let leader) where !allowsFollower: .notLeader("broker \(leader) leads \(id)")
-        case .leader where hasResigned: .notLeader("the leader of \(id) has changed")
+        case .leader where blocks.contains(.deposed): .notLeader("the leader of \(id) has changed")
         case _ where epoch == .unknown || epoch == leaderEpoch: nil
         default:
             .init(
@@ -343,8 +360,8 @@ struct ReplicaState: Sendable {
 
     @inline(__always)
     func writeError(_ id: @autoclosure () -> TopicPartition) -> Partition.Failure? {
-        if isLed, !isClosedForMove, handover.phase == .idle { return nil }
-        let target: StaticString = isClosedForMove ? "log directory" : "leader"
+        if isLeader, blocks.isEmpty { return nil }
+        let target: StaticString = blocks.contains(.logMove) ? "log directory" : "leader"
         return error(id()) ?? .notLeader("\(id()) is moving to another \(target)")
     }
 }

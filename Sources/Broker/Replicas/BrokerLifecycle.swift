@@ -136,8 +136,8 @@ package struct BrokerLifecycle {
 
     // MARK: - Shutdown
 
-    package func handOverLeadership(_ roles: ReplicaRoles, controllerWaitMs: Int64) {
-        ControlledShutdown(loop: loop, roles: roles).begin(controller, waitMs: controllerWaitMs)
+    package func handOverLeadership(controllerWaitMs: Int64) {
+        ControlledShutdown(loop: loop).begin(controller, waitMs: controllerWaitMs)
     }
 
     private func warnOfUncopiedRecords() {

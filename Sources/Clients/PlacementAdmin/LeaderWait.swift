@@ -4,8 +4,7 @@ import Messages
 import Vocabulary
 
 extension SurveyConnection {
-    /// The metadata names a new leader before its handover has ended. Until then, only the old one may have the last
-    /// records that were written with acks=1.
+    /// Asks the broker itself, because the metadata omits the topics that this user may not describe.
     /// - Returns: false if the broker is still handing over after that time, or does not respond.
     package func awaitHandovers(from id: Int32, withinMs: Int64) throws -> Bool {
         let deadline: Instant = currentTime.adding(milliseconds: withinMs)

@@ -101,7 +101,8 @@ extension Controller {
                 state.isr.contains(id)
             } isr: { state, rules in
                 let rest = state.isr.filter { $0 != id }
-                return rest.contains { rules.isLive($0, state.directory(on: $0) ?? .zero) } ? rest : nil
+                let handsOver: Bool = state.leader == id && rules.handsOver
+                return !handsOver && rest.contains { rules.isLive($0, state.directory(on: $0) ?? .zero) } ? rest : state.isr
             }
         }
         return MetadataDecision(records: draft.records, reply: .done, isAtomic: false)
@@ -170,7 +171,7 @@ extension Controller {
             else { continue }
             if full.contains(place(id)), rest.count >= state.requiredInSync(topicRules.inSyncMin) {
                 settle(key, state, isr: rest, topicRules, in: &draft)
-            } else if state.leader == id, let change = PartitionChange(from: state, to: state.led(by: next)) {
+            } else if state.leader == id, let change = PartitionChange(from: state, to: state.handingOver(to: next, topicRules)) {
                 draft.add(.partitionChanged(key, change))
             }
         }

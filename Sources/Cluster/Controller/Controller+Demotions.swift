@@ -9,7 +9,8 @@ extension Controller {
     }
 
     /// Moves leaderships away from demoted brokers, and removes these from the ISRs that they would hold back.
-    /// Only members of the ISR or ELR are elected, so no committed record is at risk.
+    /// Only members of the ISR or ELR are elected, so no committed record is at risk. A leader whose fault impairs its
+    /// service has until the next call to hand over.
     ///
     /// - Parameter silent: brokers that have stopped reporting. Nothing may come to depend on them.
     package func enforceDemotions(silent: Set<BrokerID>) -> [MetadataRecord] {
@@ -21,8 +22,13 @@ extension Controller {
                 && state.isr.contains(where: demoted.contains)
         }
         return affected.compactMap { key, state in
-            var next = successor(in: state, silent: silent).map(state.led(by:)) ?? state
             let topicRules = rules[key.topic]
+            var next = state
+            if let id = successor(in: state, silent: silent) {
+                let isOverdue: Bool =
+                    state.nextLeader != .none && fitness(of: state.leader, state) == .impaired
+                next = isOverdue ? state.led(by: id) : state.handingOver(to: id, topicRules)
+            }
             if needsElection(next, topicRules, silent: silent) {
                 return PartitionChange(from: state, to: state.settled(isr: [], topicRules)).map {
                     .partitionChanged(key, $0)

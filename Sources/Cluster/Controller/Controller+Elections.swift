@@ -113,7 +113,8 @@ extension Controller {
                     allowsUnclean: settings.allowsUncleanElection && mayBeUnclean,
                     // What syncs before it acknowledges has all that it vouched for.
                     restartedUnclean: settings.writeCaching ? restartedUnclean : nil,
-                    cachesWrites: settings.writeCaching)
+                    cachesWrites: settings.writeCaching,
+                    handsOver: image.metadataVersion >= .safeDefaults && !TopicName.isInternal(name))
                 known[id] = rules
                 return rules
             }

@@ -54,6 +54,12 @@ extension Controller {
                     "Unable to revert partition assignment for \(move.topic):\(move.partition) because it would require an unclean "
                         + "leader election.")
             }
+            // A new replica that leads must hand over, as at the end of a move.
+            if state.adding.contains(state.leader), !next.isr.isEmpty {
+                let original: [BrokerID] = next.replicas
+                next = state
+                next.move(to: original) { _ in ReplicaDirectory.unassigned }
+            }
         }
         if let holder = image.reuploadHolder(of: key, removedBy: next.targetReplicas) {
             throw MetadataError(
@@ -190,14 +196,6 @@ extension PartitionState {
     /// - Returns: nil when the first replica cannot lead now.
     func ledByPreferred(_ rules: ElectionRules) -> PartitionState? {
         guard let first = replicas.first, isr.contains(first), rules.isWell(first, directories[0]) else { return nil }
-        return led(by: first)
-    }
-
-    /// - Parameter id: in the ISR.
-    func led(by id: BrokerID) -> PartitionState {
-        var next = self
-        (next.leader, next.election) = (id, ElectionStatus())
-        next.leaderEpoch = LeaderEpoch(leaderEpoch.value + 1)
-        return next
+        return handingOver(to: first, rules)
     }
 }

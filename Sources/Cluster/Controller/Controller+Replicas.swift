@@ -22,6 +22,10 @@ extension Controller {
             if let error = refusal(of: proposal, by: id, state) {
                 return PartitionResult(partition: key, error: error)
             }
+            if proposal.completesHandover {
+                draft.add(.partitionChanged(key, PartitionChange(from: state, to: state.completingHandover(rules[key.topic]))!))
+                return PartitionResult(partition: key, state: draft.image.partitions[key])
+            }
             if admitsExcludedReplica(proposal, state, inSyncMin: rules[key.topic].inSyncMin) {
                 return PartitionResult(partition: key, error: .ineligibleReplica)
             }
@@ -52,6 +56,7 @@ extension Controller {
         if proposal.leaderEpoch < state.leaderEpoch { return .fencedLeaderEpoch }
         if state.leader != id { return .invalidRequest }
         if proposal.partitionEpoch < state.partitionEpoch { return .invalidUpdateVersion }
+        if proposal.completesHandover { return state.nextLeader == .none ? .invalidRequest : nil }
         let isr = proposal.isr.map(\.broker)
         if !Self.repeated(isr).isEmpty { return .invalidRequest }
         if !Set(isr).isSubset(of: state.replicas) { return .invalidRequest }
@@ -60,7 +65,8 @@ extension Controller {
             if isr.count > 1 { return .invalidRequest }
             if state.recovery == .recovered { return .invalidRequest }
         }
-        for member in proposal.isr {
+        // A leader that shuts down may still remove a follower that holds up its handover.
+        for member in proposal.isr where member.broker != id || state.nextLeader == .none {
             if !canBeInSync(member.broker, epoch: member.epoch) { return .ineligibleReplica }
             // Its leader has heard nothing since its disk failed.
             if let directory = state.directory(on: member.broker), !state.isr.contains(member.broker), !image.brokers[member.broker]!.holdsReplicas(in: directory) {

@@ -20,6 +20,8 @@ struct ElectionRules {
     var restartedUnclean: BrokerID?
     /// `write.caching`.
     var cachesWrites: Bool = false
+    /// A leader that works is replaced through a handover. Internal topics need none, since they are written with acks=all.
+    var handsOver: Bool = false
     /// The result of comparing the replicas' logs.
     var winner: Election.Winner?
 }

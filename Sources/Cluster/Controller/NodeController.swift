@@ -112,6 +112,10 @@ package struct NodeController {
                 state.leader != .none && topicRules.isWell($0, state.directory(on: $0) ?? .zero)
                     && image.reuploadHolder(of: key, missingFrom: [$0]) == nil
             }
+            if successors.contains(state.nextLeader) {
+                waiting.insert(preferred)
+                continue
+            }
             if successors.contains(preferred) {
                 successors = [preferred]
             } else {
@@ -119,7 +123,7 @@ package struct NodeController {
                 if !leaving.contains(state.leader) { continue }
             }
             guard let next = successors.min(by: { gained[$0, default: 0] < gained[$1, default: 0] }),
-                let change = PartitionChange(from: state, to: state.led(by: next))
+                let change = PartitionChange(from: state, to: state.handingOver(to: next, topicRules))
             else { continue }
             gained[next, default: 0] += 1
             records.append(.partitionChanged(key, change))

@@ -14,18 +14,69 @@ extension PartitionState {
     func settled(isr target: [BrokerID], _ rules: ElectionRules) -> PartitionState {
         var moved = self
         moved.isr = replicas.filter(target.contains)
+        let inSync: [BrokerID] = moved.isr
         moved.finishMove()
+        // A reassignment that removes a working leader ends with its handover.
+        if rules.handsOver, canContinue(in: inSync, rules), !moved.replicas.contains(leader) {
+            return elected(isr: inSync, rules).planned(leavingFor: moved.isr, rules)
+        }
         // A replica that a reassignment removes does not enter the ELR.
-        return moved.isMoving == isMoving
-            ? elected(isr: moved.isr, rules) : moved.elected(isr: moved.isr, rules)
+        let new: PartitionState = (moved.isMoving == isMoving ? self : moved).elected(isr: moved.isr, rules)
+        let isStopping: Bool = rules.handsOver && new.leader == leader && !new.isLive(leader, rules)
+        return new.planned(leavingFor: isStopping ? new.isr : [], rules)
+    }
+
+    private func canContinue(in isr: [BrokerID], _ rules: ElectionRules) -> Bool {
+        leader != .none && isr.contains(leader) && rules.canStay(leader, place(leader))
+    }
+
+    /// The first healthy one, or else the first live one.
+    private func best(of ids: [BrokerID], _ rules: ElectionRules) -> BrokerID? {
+        ids.first { rules.isWell($0, place($0)) } ?? ids.first { isLive($0, rules) }
+    }
+
+    /// Abandons a handover whose target cannot lead.
+    /// - Parameter candidates: unless this is empty, the leader must hand over to one of them.
+    private func planned(leavingFor candidates: [BrokerID], _ rules: ElectionRules) -> PartitionState {
+        var new = self
+        let isValid: Bool =
+            (candidates.isEmpty ? isr : candidates).contains(nextLeader) && isLive(nextLeader, rules)
+        if !isValid { new.nextLeader = best(of: candidates, rules) ?? .none }
+        return new
+    }
+
+    /// Begins a planned leader change. The leader completes it once `id` has its whole log; see `Handover`.
+    /// - Parameter id: in the ISR.
+    func handingOver(to id: BrokerID, _ rules: ElectionRules) -> PartitionState {
+        guard rules.handsOver, leader != .none else { return led(by: id) }
+        var new = self
+        new.nextLeader = id
+        return new
+    }
+
+    /// A leader that is shutting down leaves the ISR.
+    func completingHandover(_ rules: ElectionRules) -> PartitionState {
+        invariant(
+            isr.contains(nextLeader) && nextLeader != leader,
+            "\(leader) hands over to \(nextLeader), with ISR \(isr)")
+        return led(by: nextLeader).settled(isr: isr.filter { $0 != leader || isLive($0, rules) }, rules)
+    }
+
+    /// Changes the leader at once, which can lose records that were acknowledged with acks=1.
+    /// - Parameter id: in the ISR.
+    func led(by id: BrokerID) -> PartitionState {
+        var new = self
+        (new.leader, new.nextLeader, new.election) = (id, .none, ElectionStatus())
+        new.leaderEpoch = LeaderEpoch(leaderEpoch.value + 1)
+        return new
     }
 
     private func elected(isr target: [BrokerID], _ rules: ElectionRules) -> PartitionState {
         var new = self
         new.isr = target
         var winner: Election.Winner?
-        if leader == .none || !target.contains(leader) || !rules.canStay(leader, place(leader)) {
-            winner = nextLeader(isr: target, rules)
+        if !canContinue(in: target, rules) {
+            winner = replacement(isr: target, rules)
             new.changeLeader(to: winner, rules)
         }
         if new.leader != .none { new.lastKnownLeader = .none }
@@ -47,6 +98,7 @@ extension PartitionState {
             leaderEpoch = winner?.raisedEpoch ?? LeaderEpoch(leaderEpoch.value + 1)
         }
         (lastKnownLeader, leader) = (lastLeader, winner?.broker ?? .none)
+        nextLeader = .none
         // A wait is recorded again with the next report.
         election = ElectionStatus(winner?.reason ?? .none)
         guard let winner else { return }
@@ -62,12 +114,8 @@ extension PartitionState {
         uncleanEpoch = leaderEpoch
     }
 
-    private func nextLeader(isr: [BrokerID], _ rules: ElectionRules) -> Election.Winner? {
-        if let next = isr.first(where: { rules.isWell($0, place($0)) })
-            ?? isr.first(where: { isLive($0, rules) })
-        {
-            return Election.Winner(broker: next)
-        }
+    private func replacement(isr: [BrokerID], _ rules: ElectionRules) -> Election.Winner? {
+        if let next = best(of: isr, rules) { return Election.Winner(broker: next) }
         if let winner = rules.winner { return winner }
         let comparesLogs: Bool =
             replicas.count > 1 && !rules.isForced

@@ -157,7 +157,10 @@ struct RemoteController {
                 && image.brokers[id]?.holdsReplicas(in: directory) == true
                 && image.demotions[id]?.coversLeaders(in: directory) != true
         }
-        guard let next, let change = PartitionChange(from: state, to: state.led(by: next.0)) else {
+        var rules = Controller.RulesByTopic(controller.configs, restartedUnclean: nil)
+        guard let next,
+            let change = PartitionChange(from: state, to: state.handingOver(to: next.0, rules[key.topic]))
+        else {
             return []
         }
         return [.partitionChanged(key, change)]

@@ -77,6 +77,9 @@ extension PartitionState {
         invariant(Set(isr).isSubset(of: replicas), "\(name): ISR \(isr) outside replicas \(replicas)")
         invariant(Set(eligibleLeaders).isSubset(of: replicas), "\(name): eligible \(eligibleLeaders)")
         invariant(Set(eligibleLeaders).isDisjoint(with: isr), "\(name): both in sync and only eligible")
+        invariant(
+            nextLeader == .none || leader != .none && leader != nextLeader && isr.contains(nextLeader),
+            "\(name): \(leader) hands over to \(nextLeader), with ISR \(isr)")
         if leader == .none {
             invariant(isr.isEmpty || recovery == .recovered, "\(name): recovering without a leader")
         } else {

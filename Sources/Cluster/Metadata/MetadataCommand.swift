@@ -220,6 +220,9 @@ package struct PartitionProposal: Sendable {
         self.isr = isr
         self.recovery = recovery
     }
+
+    /// A proposal without members completes the handover to the partition's `nextLeader`.
+    package var completesHandover: Bool { isr.isEmpty }
 }
 
 extension NewBroker {

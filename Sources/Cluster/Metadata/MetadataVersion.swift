@@ -10,7 +10,7 @@ package struct MetadataVersion: Comparable, Hashable, Sendable {
 
     /// The lowest level at which a node serves. Data of a lower one goes through a `DataMigration`.
     package static let oldest: MetadataVersion = MetadataVersion(22)
-    /// Topics grow with the cluster, and an unset `min.insync.replicas` follows their replicas.
+    /// Topics grow with the cluster, and an unset `min.insync.replicas` follows their replicas. Handovers are recorded.
     package static let safeDefaults: MetadataVersion = MetadataVersion(23)
     package static let latest: MetadataVersion = .safeDefaults
 

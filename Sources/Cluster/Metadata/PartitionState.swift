@@ -30,6 +30,7 @@ package enum LeaderRecovery: UInt8, Sendable {
 /// - `isr`: in sync, in the order of `replicas`; they hold every committed record.
 /// - `eligibleLeaders`: out of sync, yet known to hold every committed record, because nothing could be committed
 ///   since they left: the ISR was below `min.insync.replicas` (KIP-966). Empty when the ISR is large enough.
+/// - `nextLeader`: the member of the ISR to which the leader is to hand over, or `.none`. From level 23 on.
 /// - `lastKnownLeader`: who led before nobody could (KIP-966), `.none` while someone leads.
 /// - `leaderEpoch` rises with each change of leader and each removal of a replica, `partitionEpoch` with each change of anything (KIP-497).
 /// - `adding`, `removing`: a reassignment under way (KIP-455).
@@ -39,6 +40,7 @@ package struct PartitionState: Hashable, Sendable {
     package var isr: [BrokerID]
     package var eligibleLeaders: [BrokerID] = []
     package var leader: BrokerID
+    package var nextLeader: BrokerID = .none
     package var lastKnownLeader: BrokerID = .none
     package var leaderEpoch: LeaderEpoch = 0
     package var partitionEpoch: Int32 = 0
@@ -95,6 +97,7 @@ package struct PartitionState: Hashable, Sendable {
         partitionEpoch = change.partitionEpoch
         if let value = change.leaderEpoch { leaderEpoch = value }
         if let value = change.leader { leader = value }
+        if let value = change.nextLeader { nextLeader = value }
         if let value = change.isr { isr = value }
         if let value = change.eligibleLeaders { eligibleLeaders = value }
         if let value = change.lastKnownLeader { lastKnownLeader = value }
@@ -119,6 +122,7 @@ package struct PartitionChange: Hashable, Sendable {
     package var partitionEpoch: Int32
     package var leaderEpoch: LeaderEpoch?
     package var leader: BrokerID?
+    package var nextLeader: BrokerID?
     package var isr: [BrokerID]?
     package var eligibleLeaders: [BrokerID]?
     package var lastKnownLeader: BrokerID?
@@ -157,6 +161,9 @@ package struct PartitionChange: Hashable, Sendable {
             leaderEpoch = LeaderEpoch(old.leaderEpoch.value + 1)
         }
         if new.leader != old.leader { leader = new.leader }
+        // A handover ends with either of its replicas.
+        let next: BrokerID = new.leader != .none && new.leader != new.nextLeader && new.isr.contains(new.nextLeader) ? new.nextLeader : .none
+        if next != old.nextLeader { nextLeader = next }
         if new.isr != old.isr { isr = new.isr }
         if new.eligibleLeaders != old.eligibleLeaders { eligibleLeaders = new.eligibleLeaders }
         if new.lastKnownLeader != old.lastKnownLeader { lastKnownLeader = new.lastKnownLeader }

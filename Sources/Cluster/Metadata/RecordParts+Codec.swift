@@ -85,6 +85,8 @@ extension PartitionState {
     private static let unverifiedFlag: UInt8 = 0x40
     /// Set there when `election` follows, from level 20 on.
     private static let electionFlag: UInt8 = 0x20
+    /// Set there when `nextLeader` follows, from level 23 on.
+    private static let handoverFlag: UInt8 = 0x10
 
     func encode(to out: inout FieldWriter) {
         out.put(replicas)
@@ -97,11 +99,12 @@ extension PartitionState {
         out.put(partitionEpoch)
         let isExtended = uncleanEpoch != nil || inSyncLimit != nil
         let flags: UInt8 = (unverifiedEpoch == nil ? 0 : Self.unverifiedFlag) | (election.reason == .none ? 0 : Self.electionFlag)
-        out.put(recovery.rawValue | (isExtended ? Self.extendedFlag : 0) | flags)
+        out.put(recovery.rawValue | (isExtended ? Self.extendedFlag : 0) | (nextLeader == .none ? 0 : Self.handoverFlag) | flags)
         out.put(adding)
         out.put(removing)
         if let unverifiedEpoch { out.put(unverifiedEpoch.value) }
         if election.reason != .none { election.encode(to: &out) }
+        if nextLeader != .none { out.put(nextLeader) }
         guard isExtended else { return }
         out.put(uncleanEpoch) { $0.put($1.value) }
         out.put(inSyncLimit) { $0.put($1) }
@@ -121,7 +124,7 @@ extension PartitionState {
         leaderEpoch = LeaderEpoch(try input.integer(Int32.self))
         partitionEpoch = try input.integer(Int32.self)
         let flags = try input.byte()
-        guard let recovery = LeaderRecovery(rawValue: flags & ~(Self.extendedFlag | Self.unverifiedFlag | Self.electionFlag)) else {
+        guard let recovery = LeaderRecovery(rawValue: flags & ~(Self.extendedFlag | Self.unverifiedFlag | Self.electionFlag | Self.handoverFlag)) else {
             throw .malformed(at: input.at - 1, "\(flags) is not a valid recovery state")
         }
         self.recovery = recovery
@@ -129,6 +132,7 @@ extension PartitionState {
         removing = try input.brokers()
         if flags & Self.unverifiedFlag != 0 { unverifiedEpoch = LeaderEpoch(try input.integer(Int32.self)) }
         if flags & Self.electionFlag != 0 { election = try ElectionStatus(from: &input) }
+        if flags & Self.handoverFlag != 0 { nextLeader = try input.broker() }
         guard flags & Self.extendedFlag != 0 else { return }
         uncleanEpoch = try input.optional { input throws(FieldError) in LeaderEpoch(try input.integer(Int32.self)) }
         inSyncLimit = try input.optional { input throws(FieldError) in try input.integer(Int32.self) }
@@ -149,7 +153,7 @@ extension PartitionChange {
         var mask = bit(0, leaderEpoch != nil) | bit(1, leader != nil) | bit(2, isr != nil) | bit(3, eligibleLeaders != nil)
         mask |= bit(4, lastKnownLeader != nil) | bit(5, recovery != nil) | bit(6, replicas != nil) | bit(7, directories != nil)
         mask |= bit(8, adding != nil) | bit(9, removing != nil) | bit(10, uncleanEpoch != nil) | bit(11, inSyncLimit != nil)
-        mask |= bit(12, unverifiedEpoch != nil) | bit(13, election != nil)
+        mask |= bit(12, unverifiedEpoch != nil) | bit(13, election != nil) | bit(14, nextLeader != nil)
         out.put(varint: mask)
         if let leaderEpoch { out.put(leaderEpoch.value) }
         if let leader { out.put(leader) }
@@ -165,12 +169,13 @@ extension PartitionChange {
         if let inSyncLimit { out.put(inSyncLimit) }
         if let unverifiedEpoch { out.put(unverifiedEpoch.value) }
         election?.encode(to: &out)
+        if let nextLeader { out.put(nextLeader) }
     }
 
     init(from input: inout FieldReader) throws(FieldError) {
         self.init(partitionEpoch: try input.integer(Int32.self))
         let mask = try input.varint()
-        guard mask < 1 << 14 else { throw input.malformed("unknown fields \(mask)") }
+        guard mask < 1 << 15 else { throw input.malformed("unknown fields \(mask)") }
         if mask & 1 != 0 { leaderEpoch = LeaderEpoch(try input.integer(Int32.self)) }
         if mask & 2 != 0 { leader = try input.broker() }
         if mask & 4 != 0 { isr = try input.brokers() }
@@ -185,5 +190,6 @@ extension PartitionChange {
         if mask & 2048 != 0 { inSyncLimit = try input.integer(Int32.self) }
         if mask & 4096 != 0 { unverifiedEpoch = LeaderEpoch(try input.integer(Int32.self)) }
         if mask & 8192 != 0 { election = try ElectionStatus(from: &input) }
+        if mask & 16384 != 0 { nextLeader = try input.broker() }
     }
 }

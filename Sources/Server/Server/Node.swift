@@ -253,10 +253,8 @@ package final class Node: Sendable {
     private func handOver(graceMs: Int64) {
         reactor.post(.control(StopNotice(controllerWaitMs: graceMs)))
         // Only a control loop that hangs misses this.
-        let deadline: Instant = SystemClock.instant().adding(milliseconds: QuorumShared.firstFetchWaitMs + graceMs + 1000)
-        Self.wait(until: deadline) { broker.quorum.hasSuccessors }
-        guard broker.quorum.hasSuccessors else { return }
-        Self.wait(until: deadline.adding(milliseconds: QuorumShared.handoverMaxMs)) { broker.quorum.hasHandedOver }
+        let deadline: Instant = SystemClock.instant().adding(milliseconds: graceMs + QuorumShared.handoverMaxMs + 1000)
+        Self.wait(until: deadline) { broker.quorum.hasHandedOver }
     }
 
     /// The quorum closes the broker's session, and hands the leadership over; if it cannot, others will notice.

@@ -42,6 +42,13 @@ struct ElectionCheck {
             ? nil : "a loss that a broker has noticed is reported"
     }
 
+    func fault(ofPlannedChangeTo next: BrokerID) -> String? {
+        guard state.leader != .none, next != state.leader, isWithinGuarantees else { return nil }
+        let log: ModelLog = history[state.leader].log
+        return next != .none && history[next].log.shares(with: log) == log.count
+            ? nil : "a planned change keeps the leader's whole log"
+    }
+
     /// For a partition that has no leader after the wait.
     var needlessWait: String? {
         let hasCompleteMember: Bool = history.running.contains { id in

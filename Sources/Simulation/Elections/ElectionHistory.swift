@@ -17,16 +17,28 @@ struct ElectionHistory {
         /// `leader.election.wait.ms` passes.
         case wait
         case electUnclean
+        /// Planned changes, like `move`. The leader is the one that shuts down.
+        case electPreferred, shutDown
+        /// The leader completes its handover, if its rule allows that.
+        case handOver
         case fetch(BrokerID), fsync(BrokerID), leaveISR(BrokerID)
         /// The broker is fenced, but its process survives.
         case pause(BrokerID)
         case kill(BrokerID), losePower(BrokerID), wipe(BrokerID), snapshot(BrokerID), rollBack(BrokerID),
             start(BrokerID)
 
+        /// Nothing fails in it.
+        var isPlanned: Bool {
+            switch self {
+            case .move, .electPreferred, .shutDown, .handOver, .leaveISR: true
+            default: false
+            }
+        }
+
         static let all: [Step] =
             [
                 .append, .commit, .checkpoint, .switchCaching, .move, .blackout, .startAll, .wait,
-                .electUnclean,
+                .electUnclean, .electPreferred, .shutDown, .handOver,
             ]
             + ModelController.brokers.flatMap { id -> [Step] in
                 [
@@ -75,7 +87,13 @@ struct ElectionHistory {
     /// - Returns: false if the step is impossible here. The history must then be discarded.
     mutating func take(_ step: Step) -> Bool {
         election = .none
+        let before: ElectionHistory = self
         guard carryOut(step) else { return false }
+        if step.isPlanned { violation = violation ?? ElectionCheck(before).fault(ofPlannedChangeTo: leader) }
+        // A broker that shuts down exits once it does not lead.
+        for id in controller.states[number].stopping where id != leader && self[id].process != .down {
+            crash(id, losesPower: false)
+        }
         if leader == .none, !running.isEmpty { run(.report(reports, hasWaited: false)) }
         settle()
         return true
@@ -111,6 +129,20 @@ struct ElectionHistory {
         case .electUnclean:
             guard leader == .none, !running.isEmpty else { return false }
             run(.electUnclean(reports))
+        case .electPreferred, .shutDown:
+            guard leader != .none else { return false }
+            if case .shutDown = step { run(.shutDown(leader)) } else { run(.electPreferred) }
+        case .handOver:
+            guard state.nextLeader != .none else { return false }
+            var handover = Handover(to: state.nextLeader)
+            let progress: Handover.Progress = leaderState(hearing: state.isr).progress(of: state.nextLeader)
+            // The second step comes after the wait for commits.
+            guard
+                [0, Handover.stallMs].contains(where: {
+                    handover.step(progress, at: Instant(nanoseconds: $0 * 1_000_000))
+                })
+            else { return false }
+            run(.alterISR([]))
         case .fetch(let id), .leaveISR(let id):
             guard leader != .none, leader != id, running.contains(id) else { return false }
             if case .fetch = step { fetch(id) } else { run(.alterISR(state.isr.filter { $0 != id })) }
@@ -202,7 +234,9 @@ struct ElectionHistory {
         if !state.isr.contains(id), !cachesWrites { fsync(id) }
         guard !state.isr.contains(id), leaderState(hearing: state.isr + [id]).isJoining(id) else { return }
         self[id].damage = .none
+        let before: ElectionHistory = self
         run(.alterISR(state.isr + [id]))
+        violation = violation ?? ElectionCheck(before).fault(ofPlannedChangeTo: leader)
     }
 
     /// The leader's state machine, after the latest reports of these followers.

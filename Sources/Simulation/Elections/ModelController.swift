@@ -15,6 +15,8 @@ final class ModelController {
         case alterISR([BrokerID])
         case setCaching(Bool)
         case move
+        case shutDown(BrokerID)
+        case electPreferred
         case report([ModelReport], hasWaited: Bool)
         case electUnclean([ModelReport])
     }
@@ -23,6 +25,7 @@ final class ModelController {
         fileprivate let image: ClusterImage
         let partition: PartitionState
         let cachesWrites: Bool
+        let stopping: [BrokerID]
         /// Equal for states that differ only in their epochs.
         let shape: Int
     }
@@ -30,6 +33,7 @@ final class ModelController {
     private struct Identity: Hashable {
         var partition: PartitionState
         let fenced: [Bool]
+        let stopping: [Bool]
         let cachesWrites: Bool
     }
 
@@ -104,6 +108,8 @@ final class ModelController {
             decide(
                 .reassignPartitions(
                     [.init(topic: Self.topic, partition: 0, replicas: [4, 2, 3])], allowsFactorChange: true))
+        case .shutDown(let id): decide(.startBrokerShutdown(id, epoch: epoch(id)))
+        case .electPreferred: decide(.electLeaders(nil, unclean: false))
         case .report(let reports, let hasWaited):
             let last: LogReport = collect(reports, hasWaited: hasWaited)
             decide(.reportLogs(reports.last!.broker, epoch: epoch(reports.last!.broker), [last]))
@@ -147,6 +153,7 @@ final class ModelController {
         let image: ClusterImage = controller.image
         var identity = Identity(
             partition: partition, fenced: image.brokersByID.map(\.isFenced),
+            stopping: image.brokersByID.map(\.isShuttingDown),
             cachesWrites: image.config(.topic(Self.topic))["write.caching"] == "true")
         identity.partition.partitionEpoch = 0
         if let known = numbers[identity] { return known }
@@ -156,7 +163,9 @@ final class ModelController {
         let shape: Int = shapes[identity] ?? shapes.count
         shapes[identity] = shape
         states.append(
-            State(image: image, partition: partition, cachesWrites: identity.cachesWrites, shape: shape))
+            State(
+                image: image, partition: partition, cachesWrites: identity.cachesWrites,
+                stopping: image.brokersByID.filter(\.isShuttingDown).map(\.id), shape: shape))
         return states.count - 1
     }
 

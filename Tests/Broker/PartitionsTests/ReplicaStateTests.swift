@@ -69,6 +69,61 @@ struct ReplicaStateTests {
         #expect(replica.writeError(id)?.code == .notLeaderOrFollower)
     }
 
+    private mutating func beginHandover() {
+        elect(1)
+        (assigned.nextLeader, assigned.partitionEpoch) = (2, assigned.partitionEpoch + 1)
+        apply()
+    }
+
+    private mutating func completesHandover(atMs time: Int64) -> Bool {
+        replica.advanceHandover(of: key, at: now.adding(milliseconds: time))?.completesHandover == true
+    }
+
+    @Test mutating func `a handover pauses the writes, and ends once the next leader has the log`() {
+        beginHandover()
+        _ = report(9)
+        #expect(!completesHandover(atMs: 0))
+        #expect(replica.writeError(id) != nil && replica.isLed)
+        _ = report(10)
+        #expect(completesHandover(atMs: 1))
+        #expect(!completesHandover(atMs: 60_000), "it asks once")
+        #expect(replica.writeError(id) != nil, "the controller may have agreed")
+    }
+
+    @Test mutating func `writes continue while the next leader stalls, and pause when it advances`() {
+        beginHandover()
+        #expect(!completesHandover(atMs: 0))
+        #expect(!completesHandover(atMs: Handover.stallMs))
+        #expect(replica.writeError(id) == nil)
+        _ = replica.appended(10..<12, byteCount: 1, journalWrite: 1)
+        _ = replica.journalWritten(upTo: 1)
+        _ = report(10)
+        #expect(!completesHandover(atMs: 3000))
+        #expect(replica.writeError(id) != nil)
+        _ = report(12)
+        #expect(completesHandover(atMs: 3001))
+    }
+
+    @Test mutating func `a handover is requested again after another change, and can be abandoned`() {
+        beginHandover()
+        _ = report(10)
+        #expect(completesHandover(atMs: 0))
+        assigned.partitionEpoch += 1
+        apply()
+        #expect(completesHandover(atMs: 1))
+        (assigned.nextLeader, assigned.partitionEpoch) = (.none, assigned.partitionEpoch + 1)
+        apply()
+        #expect(!completesHandover(atMs: 2))
+        #expect(replica.writeError(id) == nil)
+    }
+
+    @Test mutating func `a handover waits a second for uncommitted writes`() {
+        beginHandover()
+        _ = replica.step(.reported(by: 2, FollowerReport(end: 10, durable: 5), at: now), proposingFor: key)
+        #expect(!completesHandover(atMs: 0))
+        #expect(completesHandover(atMs: 1000))
+    }
+
     @Test mutating func `only a preparing replica takes the same assignment again`() {
         elect(1, mayLead: false)
         #expect(replica.role == .preparing)
@@ -96,7 +151,7 @@ struct ReplicaStateTests {
         (assigned.leader, assigned.leaderEpoch) = (2, 2)
         _ = states[0].setSuspended(true)
         _ = states[1].resignIfDeposed(by: assigned)
-        states[2].isClosedForMove = true
+        states[2].blocks.insert(.logMove)
         for state in states { #expect(state.isLeader && state.writeError(id)?.code == .notLeaderOrFollower) }
         #expect(states.map(\.isLed) == [false, false, true])
     }
@@ -134,8 +189,7 @@ struct ReplicaStateTests {
         assigned.isr = [1]
         elect(1)
         #expect(replica.writeError(id) != nil)
-        #expect(report(9).proposal == nil, "it lacks a record that may have been acknowledged")
-        #expect(report(10).proposal != nil)
+        #expect(report(10).proposal == nil)
     }
 
     @Test mutating func `refusing an earlier proposal does not release a joining follower`() throws {

@@ -50,6 +50,15 @@ struct Cluster {
 
     // MARK: Shorthands
 
+    /// Every leader completes its handover.
+    mutating func handOver() throws {
+        for (key, state) in image.partitions where state.nextLeader != .none {
+            let proposal = PartitionProposal(
+                partition: key, leaderEpoch: state.leaderEpoch, partitionEpoch: state.partitionEpoch, isr: [])
+            try run(.alterPartitions(state.leader, epoch: epoch(state.leader), [proposal]))
+        }
+    }
+
     @discardableResult
     mutating func start(
         _ id: BrokerID, rack: String? = nil, fenced: Bool = false, cleanly: Bool = true, run: UInt64 = 0,

@@ -13,7 +13,11 @@ extension Cluster {
         var demotion = Demotion()
         fault(&demotion)
         append([.demotionSet(id, demotion)])
-        append(controller.enforceDemotions(silent: silent))
+        // A leader that is impaired may not even hand over.
+        for _ in 0..<2 {
+            append(controller.enforceDemotions(silent: silent))
+            if !demotion.impairsService || demotion.isRecovering { try handOver() }
+        }
         #expect(controller.enforceDemotions(silent: silent) == [])
         return try [partition("t").leader] + partition("t").isr
     }

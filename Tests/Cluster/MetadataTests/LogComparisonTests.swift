@@ -332,6 +332,7 @@ struct LogComparisonTests {
         let key = try cluster.key("t")
         try cluster.run(
             .reassignPartitions([.init(topic: "t", partition: 0, replicas: [3])], allowsFactorChange: true))
+        try cluster.handOver()
         try cluster.run(
             .setDirectories(
                 3, epoch: cluster.epoch(3), [.init(partition: key, directory: ReplicaDirectory.lost)]))

@@ -113,7 +113,10 @@ struct RedundancyTests {
             NewTopic(
                 name: "t", replicationFactor: choice == "request" ? 1 : -1,
                 assignments: choice == "assignment" ? [(0, [1])] : []))
-        if choice == "reassignment" { try reassign(to: [1]) }
+        if choice == "reassignment" {
+            try reassign(to: [1])
+            try cluster.handOver()
+        }
         if choice == "command" {
             let intent = BalanceIntent(.replicationFactor(topic: "t", 1), bytesPerSecond: nil, parallel: 1)
             try cluster.run(.balancer(.submit(intent)))

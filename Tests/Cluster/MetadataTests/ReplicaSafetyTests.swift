@@ -30,6 +30,7 @@ struct ReplicaSafetyTests {
         #expect(try cluster.partition("t").isr.sorted() == [1, 2])
         try cluster.unfence(3)
         try cluster.run(proposal([1, 2, 3], in: cluster))
+        try cluster.handOver()
         #expect(try cluster.partition("t").replicas == [2, 3])
     }
 

@@ -26,12 +26,8 @@ def latest_offset_error(server, topic):
 def delete_records(server, topic, before):
     topics = [{"name": topic, "partitions": [{"partitionIndex": 0, "offset": before}]}]
 
-    def attempt():
-        # After a handover, the leader takes no writes until its followers have fetched, or for a second.
-        result = call(server, "DeleteRecords", 2, topics=topics, timeoutMs=20_000)["topics"][0]["partitions"][0]
-        return result["errorCode"] != NOT_LEADER_OR_FOLLOWER and (result["errorCode"], result["lowWatermark"])
-
-    return eventually(attempt)
+    result = call(server, "DeleteRecords", 2, topics=topics, timeoutMs=20_000)["topics"][0]["partitions"][0]
+    return result["errorCode"], result["lowWatermark"]
 
 
 @pytest.mark.parametrize("deletes", [False, True])
@@ -43,7 +39,7 @@ def test_requests_wait_for_the_high_watermark_of_a_new_leader(new_cluster, delet
     new_leader.stop()
     new_leader.start()
     cluster.wait_in_sync()
-    old_leader = next(server for server in cluster.servers[:2] if server is not cluster.leader())
+    paused, old_leader = sorted(cluster.servers[:2], key=lambda server: server is cluster.leader())
     topic, bootstrap = f"t{old_leader.number}", new_leader.bootstrap
 
     # An idle follower learns the high watermark up to 500 ms late, and a paused broker stays in the ISR.
@@ -51,7 +47,7 @@ def test_requests_wait_for_the_high_watermark_of_a_new_leader(new_cluster, delet
     producer.list_topics(topic, timeout=10)
     producer.produce(topic, "7", "key", 0)
     assert producer.flush(30) == 0
-    old_leader.pause()
+    paused.pause()
     with ThreadPoolExecutor() as pool:
         try:
             assert needletail("topic", "elect", topic, "-b", bootstrap).returncode == 0
@@ -70,7 +66,7 @@ def test_requests_wait_for_the_high_watermark_of_a_new_leader(new_cluster, delet
                 ]
             assert not wait(reads, timeout=2).done
         finally:
-            old_leader.resume()
+            paused.resume()
     if deletes:
         assert [read.result() for read in reads] == [(0, 1), (0, 1)]
         return

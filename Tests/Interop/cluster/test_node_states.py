@@ -166,6 +166,35 @@ def test_a_successor_that_pauses_is_waited_for(new_cluster):
         eventually(lambda: leaders(cluster) == [successor.number])
 
 
+def test_an_election_whose_target_hangs_is_abandoned_and_writes_continue(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | {"broker.session.timeout.ms": 4000}).start()
+    old, (successor, other) = cluster.leader(), cluster.followers()
+    cluster.create("t", [[old.number, successor.number, other.number]])
+    with losing_nothing(cluster), paused_behind(successor, old):
+        prefer(old, [successor.number, old.number, other.number], 1)
+        eventually(lambda: successor.number not in cluster.topics(old)["t"][0].isrs)
+        with Connection(old.address) as link:
+            eventually(lambda: link.produce("t", 0, batch([b"later"]))[0] == 0)
+    assert leaders(cluster) == [old.number]
+
+
+def test_an_election_on_a_new_partition_loses_no_acks_1_record(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
+    old, (successor, other) = cluster.leader(), cluster.followers()
+    order = [old.number, successor.number, other.number]
+    successor.pause()
+    try:
+        topic = {"name": "t", "numPartitions": -1, "replicationFactor": -1}
+        assignments = [{"partitionIndex": 0, "brokerIds": order}]
+        call(old, "CreateTopics", 5, topics=[topic | {"assignments": assignments}], timeoutMs=10_000)
+        with Connection(old.address) as link:
+            assert link.produce("t", 0, batch([b"first"]), acks=1) == (0, 0)
+        prefer(old, [successor.number, old.number, other.number], 1)
+    finally:
+        successor.resume()
+    eventually(lambda: leaders(cluster) == [successor.number] and cluster.values("t") == {0: [b"first"]})
+
+
 def test_a_follower_that_misses_a_leader_and_leads_next_has_every_record(new_cluster):
     cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
     first, (second, third) = cluster.leader(), cluster.followers()
@@ -379,10 +408,10 @@ def test_an_acks_0_request_waits_for_the_longest_handover_of_its_partitions(new_
         try:
             assert link.produce("t", 0, batch([b"first"]), acks=1) == (0, 0)
             call(old, "AlterMaintenance", 0, nodeId=old.number, durationMs=600_000)
-            eventually(lambda: [p.leader for p in cluster.topics(old)["t"]] == [slow.number, fast.number])
+            eventually(lambda: [p.leader for p in cluster.topics(old)["t"]] == [old.number, fast.number])
             send_without_acks(link, b"held", (0, 1))
             link.socket.close()
-            time.sleep(4.2)  # Other requests are held for 2 s by each leader.
+            time.sleep(1)
         finally:
             slow.resume()
         eventually(lambda: cluster.values("t") == {0: [b"first", b"held"], 1: [b"held"]})
@@ -400,25 +429,25 @@ def test_acks_0_writes_that_are_being_forwarded_survive_the_leaders_return(new_c
         try:
             send_without_acks(link, b"under way")
             call(first, "AlterMaintenance", 0, nodeId=first.number, ends=True)
-            eventually(lambda: cluster.topics(first)["t"][0].leader == first.number)
+            time.sleep(0.5)
             send_without_acks(link, b"later")
         finally:
             second.resume()
+        eventually(lambda: cluster.topics(first)["t"][0].leader == first.number)
         eventually(lambda: sorted(cluster.values("t")[0]) == [b"forwarded", b"later", b"under way"])
         assert not link.is_closed_within(0.2)
 
 
 def test_a_maintenance_starts_only_once_the_successor_has_every_record(new_cluster):
     cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
-    old, (successor, other) = cluster.leader(), cluster.followers()
-    cluster.create("t", [[old.number, other.number, successor.number]])
+    old, successor = cluster.leader(), cluster.followers()[0]
+    cluster.create("t", [[old.number, successor.number]])
     command = ["cluster", "maintenance", "start", old.number, "--force", "--bootstrap", old.bootstrap]
     with ThreadPoolExecutor() as pool:
         with paused_behind(successor, old):
             done = pool.submit(needletail, *command)
-            eventually(lambda: cluster.topics(old)["t"][0].leader == other.number)
-            time.sleep(1.5)
-            assert not done.done()
+            time.sleep(3)
+            assert not done.done() and cluster.topics(old)["t"][0].leader == old.number
             described = call(old, "DescribeCluster", 0, includeStatistics=True)
             assert [problem["code"] for problem in described["featureProblems"]] == ["handover_running"]
         assert done.result().returncode == 0, done.result().stderr
@@ -428,7 +457,7 @@ def test_a_handover_is_reported_from_the_start_of_a_maintenance(new_cluster):
     """An operator without ACLs on topics cannot see that the leaders have yet to change."""
     cluster = new_cluster(3, SHORT_WAITS | STEADY_ROLES).start()
     old, (successor, other) = cluster.leader(), cluster.followers()
-    cluster.create("t", [[old.number, other.number, successor.number]])
+    cluster.create("t", [[old.number, successor.number, other.number]])
     with paused_behind(successor, old):
         call(old, "AlterMaintenance", 0, nodeId=old.number, durationMs=60_000)
         for _ in range(20):
@@ -443,7 +472,6 @@ def test_an_idle_partition_with_a_closed_log_changes_its_leader_at_once(new_clus
     cluster.write("t", {0: [b"before"]})
     eventually(lambda: all(metric(server, "broker_logs_closed") for server in cluster.servers), 90, 0.5)
     prefer(cluster.servers[0], [2, 1, 3], 1)
-    # A follower that misses the old leader's refusal waits for 5 s.
     topics = [{"name": "t", "partitions": [{"partitionIndex": 0, "timestamp": -1}]}]
 
     def has_role():
@@ -467,7 +495,7 @@ def test_a_successor_that_hangs_delays_a_handover_briefly_and_is_reported(new_cl
         old.stop()
     finally:
         successor.resume()
-    assert logged(old, "did not catch up in time")
+    assert logged(old, "Start it first")
 
 
 def test_lost_voters_are_replaced_one_after_the_other(new_cluster):

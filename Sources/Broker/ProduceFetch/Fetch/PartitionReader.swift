@@ -68,10 +68,6 @@ final class PartitionReader {
             followerWillDo: wait.version >= 11 && wait.set.follower == nil && !wait.context.origin.isHTTP,
             // A consumer stays with the follower in its rack for minutes, however far that falls behind.
             requiresISR: !wait.rackID.isEmpty)
-        // A follower takes any other error for the end of this leadership, which ends its part in a handover.
-        if read.error == .notLeaderOrFollower, wait.set.follower != nil, partition.isReleasedForMove {
-            read.error = .replicaNotAvailable
-        }
         // A consumer that has missed the deletion must not reset its position while the records return.
         if read.error == .offsetOutOfRange, wait.set.follower == nil, cursor.offset > read.highWatermark,
             loop.topology.image.awaitsPositions(partition.id.topic)

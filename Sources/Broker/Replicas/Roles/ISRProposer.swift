@@ -26,6 +26,7 @@ package final class ISRProposer: LoopService {
 
     /// Sends the proposals of a turn, in few commands.
     package func advance() {
+        queued += roles.takeHandoverProposals()
         if queued.isEmpty { return }
         let all = queued
         queued = []
@@ -88,12 +89,17 @@ package final class ISRProposer: LoopService {
         }
         switch (result.error, result.state) {
         case (.none, let state?):
+            // The end of a move has removed this replica, which the reconciler deletes.
+            guard state.replicas.contains(loop.nodeID) else { return }
             roles.assign(state, to: partition)
             if Canary.acceptsStaleISRResponse.isChosen {
                 loop.wake(partition.proposalRefused(proposal, at: loop.now), for: partition)
             }
         // A newer state is on its way here, and may be the grant of an earlier proposal.
         case (.invalidUpdateVersion, _), (.fencedLeaderEpoch, _): break
+        // Only the controller can end the pause of the writes.
+        case (.notController, _) where proposal.completesHandover:
+            loop.after(ms: Handover.stallMs / 10) { [unowned self] in add(proposal) }
         default: loop.wake(partition.proposalRefused(proposal, at: loop.now), for: partition)
         }
     }

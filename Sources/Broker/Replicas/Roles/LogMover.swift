@@ -231,10 +231,6 @@ package final class LogMover: LoopService {
     private func release(_ move: LogMove) {
         let partition = move.partition
         guard loop.schedule.partition(partition.key) === partition else { return abandon(move) }
-        // Without its log, the replica can neither serve nor copy the last records.
-        if roles.isHandingOver(partition) {
-            return nextWake = loop.now.adding(milliseconds: BusyPartitions.retryMs)
-        }
         if !partition.close(), loop.now < closingDeadline {
             return nextWake = loop.now.adding(milliseconds: 1)
         }

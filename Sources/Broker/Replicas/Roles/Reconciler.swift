@@ -168,9 +168,8 @@ package final class Reconciler: LoopService {
         let (own, index) = (loop.nodeID, partition.id.partition)
         guard state.replicas.contains(own) else {
             if mover.isReplacing(partition) {
-                // The handover needs the log.
                 mover.afterReplacement { [topics] in topics.markChanged(topic.id, partition: index) }
-            } else if !roles.awaitsHandover(to: state, of: partition) {
+            } else if !roles.delays(state, of: partition) {
                 removeReassigned(partition, of: topic, state)
             }
             return

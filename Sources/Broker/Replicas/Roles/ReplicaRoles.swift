@@ -14,6 +14,7 @@ package final class ReplicaRoles: LoopService {
     private var restoring: [Partition] = []
     private var busy: BusyPartitions = BusyPartitions()
     private var handovers: Handovers
+    private var unrecorded: UnrecordedHandovers
 
     package init(
         loop: ControlEnvironment, topics: HostedTopics, leaderChanges: LeaderChanges, syncer: PartitionSyncer,
@@ -21,6 +22,7 @@ package final class ReplicaRoles: LoopService {
     ) {
         demoted = DemotedLogs(loop: loop, disks: disks)
         handovers = Handovers(loop: loop)
+        unrecorded = UnrecordedHandovers(loop: loop)
         self.loop = loop
         self.topics = topics
         self.leaderChanges = leaderChanges
@@ -29,23 +31,19 @@ package final class ReplicaRoles: LoopService {
 
     package var nextWake: Instant? { Instant.earliest(busy.nextRetry(after: loop.now), handovers.nextWake) }
 
-    /// Calls `action` once every committed leader change has taken effect here.
-    func whenSettled(_ action: @escaping () -> Void) {
-        if loop.phase != .serving || !handovers.isRunning && !topics.hasChanges { return action() }
-        loop.after(ms: BusyPartitions.retryMs) { [unowned self] in whenSettled(action) }
+    /// If so, the partition is reconciled again later.
+    func delays(_ state: PartitionState, of partition: Partition) -> Bool {
+        unrecorded.delays(state, of: partition) { [topics] in
+            topics.markChanged(partition.topicID, partition: partition.id.partition)
+        }
     }
 
-    func isHandingOver(_ partition: Partition) -> Bool { handovers.isRunning(for: partition) }
-
-    /// For a replica that `state` removes. If so, the partition is reconciled again after the handover.
-    func awaitsHandover(to state: PartitionState, of partition: Partition) -> Bool {
-        handovers.delays(state, of: partition)
-    }
+    func takeHandoverProposals() -> [PartitionProposal] { handovers.takeProposals() }
 
     /// - Parameter isNew: the replica does not fetch until `startFetching`.
     package func assign(_ state: PartitionState, to partition: Partition, isNew: Bool = false) {
         loop.remoteTier?.updateRemoteLog(of: partition)
-        if handovers.delays(state, of: partition) { return }
+        if delays(state, of: partition) { return }
         let before = partition.leadership
         let truncation = demoted.pendingOffset(of: partition, state)
         guard let loops = partition.become(state, on: loop.nodeID, mayLead: truncation == nil) else {
@@ -57,7 +55,7 @@ package final class ReplicaRoles: LoopService {
             return busy.deferState(state, of: partition)
         }
         loop.wake(loops, for: partition)
-        handovers.roleChanged(of: partition)
+        handovers.note(state, of: partition)
         if let truncation {
             demoted.truncate(partition, to: truncation, in: state.leaderEpoch) { [unowned self] in
                 if let state = loop.image.partitions[partition.key] { assign(state, to: partition) }
@@ -96,12 +94,6 @@ package final class ReplicaRoles: LoopService {
     }
 
     package func advance() {
-        for (partition, state) in handovers.takeEnded() {
-            if partition.offlineReason == nil { assign(state, to: partition) }
-            if !state.replicas.contains(loop.nodeID) {
-                topics.markChanged(partition.topicID, partition: partition.id.partition)
-            }
-        }
         if busy.isEmpty { return }
         for change in busy.takeChanges() where change.partition.offlineReason == nil {
             if change.needsConfig, let topic = topics[change.partition.topicID] {

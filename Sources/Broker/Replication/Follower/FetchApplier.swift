@@ -62,7 +62,6 @@ final class FetchApplier {
         case .offsetOutOfRange where part.logStartOffset >= 0:
             return pauses.adjust(.reset(at: part.logStartOffset), replica, session)
         default:
-            if part.error != .replicaNotAvailable { partition.leaderRefusedFetch(in: replica.leaderEpoch) }
             return pauses.pause(replica, session, part.error.name)
         }
         guard var position = partition.position(replicated: part.removals.replicated),

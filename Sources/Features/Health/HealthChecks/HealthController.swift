@@ -14,6 +14,8 @@ import Vocabulary
 final class HealthController {
     /// Limits the scans of all partitions while a broker is demoted.
     private static let enforceMs: Int64 = 1000
+    /// A demoted leader may have recovered. If not, its handover must not delay the failover much.
+    private static let handoverMs: Int64 = 200
     /// Nodes connect to the voters at slightly different times.
     private static let isolationMs: Int64 = 750
     private static let transferPauseMs: Int64 = 3000
@@ -22,7 +24,7 @@ final class HealthController {
     private let state: ClusterState
     private let replica: LogReplica
     private var policy: DemotionPolicy = DemotionPolicy()
-    private var enforced: (offset: Offset, silent: Set<BrokerID>, at: Instant)?
+    private var enforced: (offset: Offset, silent: Set<BrokerID>, at: Instant, hasActed: Bool)?
     private var isolatedSince: Instant?
     private var nextTransfer: Instant
 
@@ -53,11 +55,14 @@ final class HealthController {
         if image.demotions.isEmpty { return }
         let silent = Set(image.brokers.keys).subtracting(reports.keys)
         if changes.isEmpty, let enforced {
-            let isUnchanged = enforced.offset == image.lastOffset && enforced.silent == silent
-            if isUnchanged || now.milliseconds(since: enforced.at) < Self.enforceMs { return }
+            let isUnchanged =
+                !enforced.hasActed && enforced.offset == image.lastOffset && enforced.silent == silent
+            let pauseMs: Int64 = enforced.hasActed ? Self.handoverMs : Self.enforceMs
+            if isUnchanged || now.milliseconds(since: enforced.at) < pauseMs { return }
         }
-        propose(state.metadata.enforceDemotions(silent: silent))
-        enforced = (image.lastOffset, silent, now)
+        let records: [MetadataRecord] = state.metadata.enforceDemotions(silent: silent)
+        propose(records)
+        enforced = (image.lastOffset, silent, now, !records.isEmpty)
     }
 
     /// A broker can report its disk as slow before its health report does. So a node's recent long fsyncs count too:

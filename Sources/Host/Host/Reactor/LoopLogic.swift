@@ -35,8 +35,6 @@ package protocol LoopLogic: AnyObject, SendableMetatype {
     func drainWrites(of connection: BrokerConnection) -> UnacknowledgedSource?
     /// Writes of closed connections are on their way to other brokers.
     var hasForwardedWrites: Bool { get }
-    /// Another broker may still have to connect, to end a handover.
-    func isHandingOver(at now: Instant) -> Bool
     /// The last call, after every connection was closed. May block.
     func shutdown(now: Moment)
 }
@@ -60,7 +58,6 @@ extension LoopLogic {
 
     package func drainWrites(of connection: BrokerConnection) -> UnacknowledgedSource? { nil }
     package var hasForwardedWrites: Bool { false }
-    package func isHandingOver(at now: Instant) -> Bool { false }
     package func shutdown(now: Moment) {}
     package var hasDirty: Bool { true }
     package var hasOutbound: Bool { true }

@@ -466,7 +466,7 @@ final class LoopThread<Logic: LoopLogic> {
     @inline(never)
     private func continueDrain() {
         guard var current = drain.take() else { return }
-        if acceptor != nil, !logic.isHandingOver(at: now.instant) { stopAccepting() }
+        if acceptor != nil { stopAccepting() }
         let isBusy: Bool = current.check(Array(connections.all), of: logic, now: now.instant)
         let hasExpired: Bool = current.hasExpired(at: now.instant)
         // A connection may still move to another loop.

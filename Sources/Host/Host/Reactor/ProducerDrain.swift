@@ -33,7 +33,6 @@ struct ProducerDrain {
     /// - Returns: whether more writes may come from these connections.
     mutating func check(_ connections: [SocketConnection], of logic: some LoopLogic, now: Instant) -> Bool {
         nextCheck = now.adding(milliseconds: Self.checkMs)
-        if logic.isHandingOver(at: now) { return true }
         for connection in connections {
             guard let source = logic.drainWrites(of: connection.broker) else { continue }
             let isOpen: Bool = source == .producer && !halfClosed.contains(connection.key.word)

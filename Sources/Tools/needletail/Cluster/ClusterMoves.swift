@@ -64,7 +64,6 @@ struct ClusterDrain: ParsableCommand {
         // One that is away gets nothing new as it is.
         if broker?.isFenced == false { try MoveOperations(session).cordon(id) }
         try watch.run()
-        try session.requireHandovers(from: id, withinMs: connection.requestTimeout)
         if broker == nil { return print("broker \(id) is drained") }
         if broker?.isFenced == true { complain("warning: broker \(id) was not running, so it is not cordoned; if it returns, it can get replicas again") }
         print("broker \(id) is drained; to remove it permanently, stop it and run 'needletail cluster unregister \(id)'")

@@ -32,7 +32,6 @@ struct LeaderReplicaTests {
 
     @Test func `records that no producer was told of hold back no replica`() {
         var leader = leader(isr: [], inSyncMin: 2)
-        (leader.filling, leader.successor) = ([3], 3)
         #expect(leader.step(.appended(endOffset: 500)) == [])
         #expect(leader.step(report(10, by: 3)) == [proposal(3)])
     }
@@ -45,15 +44,13 @@ struct LeaderReplicaTests {
         #expect(leader.step(report(500, by: 3)) == [proposal(3)])
     }
 
-    @Test(arguments: [false, true], [false, true])
-    func `below the minimum ISR, a slow replica joins after fifteen seconds unless that changes the leader`(isNew: Bool, isLeaving: Bool) {
+    @Test func `below the minimum ISR, a slow replica joins after fifteen seconds`() {
         var leader = leader(isr: [], inSyncMin: 2)
         leader.acknowledgedEnd = 500
-        (leader.filling, leader.successor) = (isNew ? [3] : [], isLeaving ? 3 : nil)
         #expect(leader.step(.appended(endOffset: 500)) == [])
         #expect(leader.step(report(10, by: 3)) == [])
         for time: Int64 in [5000, 10_000] { #expect(leader.step(report(11, by: 3, at: time)) == []) }
-        #expect(leader.step(report(12, by: 3, at: 15_000)) == (isLeaving ? [] : [proposal(3)]))
+        #expect(leader.step(report(12, by: 3, at: 15_000)) == [proposal(3)])
     }
 
     @Test func `below the minimum ISR, a replica stays out while it gains, even with pauses`() {
@@ -62,31 +59,6 @@ struct LeaderReplicaTests {
         #expect(leader.step(.appended(endOffset: 500)) == [])
         for step: Int64 in 0..<12 { #expect(leader.step(report(Offset(10 + step / 3 * 100), by: 3, at: 5000 * step)) == []) }
         #expect(leader.step(report(311, by: 3, at: 60_000)) == [proposal(3)])
-    }
-
-    @Test(arguments: [(BrokerID(2), BrokerID(3)), (3, 2)])
-    func `a move ends only when the new replica and the next leader have the records from a stall`(first: BrokerID, second: BrokerID) {
-        var leader = leader(isr: [2], inSyncMin: 2)
-        leader.acknowledgedEnd = 500
-        (leader.filling, leader.successor) = ([3], 2)
-        func check(at time: Int64) -> LeaderReplica.Effects { leader.step(.checked(at: now.adding(milliseconds: time), stalled: [])) }
-        for event in [report(10, by: 2), .appended(endOffset: 500), .synced(upTo: 400)] { _ = leader.step(event) }
-        for time: Int64 in [0, 1000] { _ = check(at: time) }
-        var steps = [report(10, by: 3, at: 1000), report(20, by: 2, at: 1001), report(20, by: 3, at: 1002), report(500, by: first, at: 1003)].map { leader.step($0) }
-        steps.append(check(at: 1004))
-        #expect(steps.compactMap(\.proposal).isEmpty)
-        steps = [leader.step(report(500, by: second, at: 1005)), check(at: 1006)]
-        #expect(steps.compactMap { $0.proposal?.map(\.broker) } == [[2, 3]])
-    }
-
-    @Test func `a move does not wait for a stalled member that will not lead`() {
-        var leader = leader(isr: [2], inSyncMin: 2)
-        leader.acknowledgedEnd = 500
-        (leader.filling, leader.successor) = ([3], 3)
-        for event in [report(10, by: 2), .appended(endOffset: 500)] { _ = leader.step(event) }
-        for time: Int64 in [0, 1000] { _ = leader.step(.checked(at: now.adding(milliseconds: time), stalled: [])) }
-        #expect(leader.step(report(10, by: 3, at: 1000)) == [])
-        #expect(leader.step(report(500, by: 3, at: 1001)) == [proposal(2, 3)])
     }
 
     @Test func `with write caching a record is committed when it is appended`() {

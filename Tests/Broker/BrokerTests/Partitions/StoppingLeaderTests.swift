@@ -21,25 +21,18 @@ struct StoppingLeaderTests {
     @Test func `it waits for a follower whose ISR change is pending`() {
         var leader = leader(isr: [])
         #expect(proposal(of: &leader, afterFollowerReaches: 10) == [2])
-        let endsWrites = leader.prepareShutdown(running: [])
-        #expect(endsWrites && leader.lagOfSuccessors(running: []) == 5 && leader.risksAcknowledged)
+        #expect(
+            leader.hasSuccessors(running: []) && leader.lagOfSuccessors(running: []) == 5
+                && leader.risksAcknowledged)
         _ = proposal(of: &leader, afterFollowerReaches: 15)
         #expect(leader.lagOfSuccessors(running: []) == 0 && !leader.risksAcknowledged)
     }
 
-    @Test func `it admits no follower while it takes writes`() {
+    @Test func `it admits no follower`() {
         var leader = leader(isr: [])
-        let endsWrites = leader.prepareShutdown(running: [2])
-        #expect(!endsWrites)
+        leader.isStopping = true
+        #expect(!leader.hasSuccessors(running: [2]))
         #expect(proposal(of: &leader, afterFollowerReaches: 15) == nil)
         #expect(leader.step(.looked(at: Instant(nanoseconds: 2), lagMaxMs: 30_000)).proposal == nil)
-    }
-
-    @Test func `once its writes have ended, it admits a follower that has every acknowledged record`() {
-        var leader = leader(isr: [3])
-        let endsWrites = leader.prepareShutdown(running: [2, 3])
-        #expect(endsWrites)
-        #expect(proposal(of: &leader, afterFollowerReaches: 14) == nil)
-        #expect(proposal(of: &leader, afterFollowerReaches: 15) == [2, 3])
     }
 }

@@ -46,6 +46,15 @@ final class NodeStateTests {
     private func review(awayMs: [BrokerID: Int64] = [:], at now: Timestamp = 1) {
         apply(NodeController(controller, at: now).review(awayMs: awayMs, expiryTime: now))
         apply(NodeController(controller, at: now).moveLeaderships())
+        for (key, state) in image.partitions where state.nextLeader != .none {
+            let proposal = PartitionProposal(
+                partition: key, leaderEpoch: state.leaderEpoch, partitionEpoch: state.partitionEpoch, isr: [])
+            #expect(throws: Never.self) {
+                try self.run(
+                    .alterPartitions(state.leader, epoch: self.image.brokers[state.leader]!.epoch, [proposal])
+                )
+            }
+        }
     }
 
     private func fence(_ id: BrokerID) throws { try run(.fenceBroker(id, epoch: image.brokers[id]!.epoch)) }
