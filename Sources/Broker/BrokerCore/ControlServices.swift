@@ -34,7 +34,7 @@ package final class ControlServices: LoopService {
     package let deleter: RecordDeleter
     package let seed: UInt64
     private(set) lazy var maintenance: LogMaintenance = LogMaintenance(
-        loop: loop, disks: disks, provisioner: provisioner, isr: isr
+        loop: loop, controller: controller, disks: disks, provisioner: provisioner, isr: isr
     ) {
         [unowned self] in publishMetrics()
     }

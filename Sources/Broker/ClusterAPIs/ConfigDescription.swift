@@ -60,9 +60,9 @@ final class ConfigDescription {
         var result = DescribeConfigsResponse.DescribeConfigsResult(
             errorMessage: nil, resourceType: resource.type, resourceName: resource.name)
         do throws(MetadataError) {
-            let all = try describe(resource.type, resource.name) + generation(of: resource)
+            let all = try describe(resource.type, resource.name)
             result.configs = resource.keys.map { keys in all.filter { keys.contains($0.name) } } ?? (resource.type == ConfigResource.Kind.broker.rawValue ? all.filter(Self.isListed) : all)
-            result.configs += confirmedStarts(of: resource)
+            result.configs += mirrorValues(of: resource)
         } catch {
             result.errorCode = error.code.rawValue
             result.errorMessage = error.message.isEmpty ? nil : error.message
@@ -71,27 +71,22 @@ final class ConfigDescription {
     }
 
     /// Returned only on request, because tools that copy or manage configs would try to set it.
-    private func generation(of resource: DescribedResource) -> [Described] {
-        guard resource.type == ConfigResource.Kind.topic.rawValue,
-            resource.keys?.contains(LogGeneration.configName) == true
+    private func mirrorValues(of resource: DescribedResource) -> [Described] {
+        guard resource.type == ConfigResource.Kind.topic.rawValue, let keys = resource.keys, let topic = view.image.topic(named: resource.name)
         else { return [] }
-        var described = Described()
-        described.name = LogGeneration.configName
-        described.value = LogGeneration(ofTopic: resource.name, in: view.image).description
-        (described.readOnly, described.configSource) = (true, ConfigSource.default.rawValue)
-        return [described]
-    }
-
-    /// The partition's number is appended to the name. It is 0 for a partition that has no replica here.
-    private func confirmedStarts(of resource: DescribedResource) -> [Described] {
-        guard resource.type == ConfigResource.Kind.topic.rawValue,
-            resource.keys?.contains(LogGeneration.confirmedStartName) == true, let topic = view.image.topic(named: resource.name)
-        else { return [] }
-        let (afterLoss, hosted) = (view.image.remote.lossCounts[topic.id] != nil, topology.topic(id: topic.id))
-        return (0..<topic.partitionCount).map { index in
+        var values: [(name: String, value: String)] = []
+        if keys.contains(MirrorConfig.history) {
+            let isContinued: Bool = !view.image.remote.sources.isEmpty || view.image.history?.recoveries ?? 0 > 0
+            values.append((MirrorConfig.history, isContinued ? "\(view.image.history?.id ?? .zero)/" : "/"))
+        }
+        for index in 0..<topic.partitionCount where keys.contains(MirrorConfig.deletedUpTo) {
+            let recorded: Offset = view.image.remote.deletedUpTo(TopicIDPartition(topic: topic.id, partition: index))
+            let local: Offset = topology.topic(id: topic.id)?.partition(index)?.deletedUpTo ?? 0
+            values.append(("\(MirrorConfig.deletedUpTo).\(index)", "\(max(recorded, local))"))
+        }
+        return values.map { name, value in
             var described = Described()
-            described.name = "\(LogGeneration.confirmedStartName).\(index)"
-            described.value = "\(hosted?.partition(index)?.confirmedStart(afterLoss: afterLoss) ?? 0)"
+            (described.name, described.value) = (name, value)
             (described.readOnly, described.configSource) = (true, ConfigSource.default.rawValue)
             return described
         }

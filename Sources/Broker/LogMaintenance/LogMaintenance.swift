@@ -9,6 +9,7 @@ import Vocabulary
 /// Runs the periodic rounds over each directory's logs: retention, checkpoints, flushes and ISR checks.
 package final class LogMaintenance {
     private let loop: ControlEnvironment
+    private let controller: ControllerClient
     private let disks: DiskMonitor
     private let provisioner: LogProvisioner
     private let isr: ISRProposer
@@ -20,10 +21,12 @@ package final class LogMaintenance {
     private var producerSweep: (due: Instant?, refusals: Int) = (nil, 0)
 
     package init(
-        loop: ControlEnvironment, disks: DiskMonitor, provisioner: LogProvisioner, isr: ISRProposer,
+        loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor,
+        provisioner: LogProvisioner, isr: ISRProposer,
         roundEnded: @escaping () -> Void
     ) {
         self.loop = loop
+        self.controller = controller
         self.disks = disks
         self.provisioner = provisioner
         self.isr = isr
@@ -95,6 +98,7 @@ package final class LogMaintenance {
         for sync in round.syncs { loop.turn.emit(.sync(sync)) }
         for proposal in round.proposals { isr.add(proposal) }
         for (partition, loops) in round.advanced { loop.wake(loops, for: partition) }
+        controller.reportDeletions(of: round.deletions.map(\.0))
         for (partition, segments, start, loops) in round.deletions {
             loop.wake(loops, for: partition)
             if segments.isEmpty { continue }

@@ -39,11 +39,7 @@ package final class Partition: Sendable {
     private let isChanged: Atomic<Bool> = Atomic(false)
     private let isUnsettled: Atomic<Bool> = Atomic(false)
     private let fetcherIndex: Atomic<Int8> = Atomic(0)
-    /// The ends of the first and the last gap that the log was opened with.
-    private let firstGapEnd: Atomic<Int64> = Atomic(-1)
-    private let lastGapEnd: Atomic<Int64> = Atomic(-1)
-    /// How far retention or DeleteRecords has deleted on this broker. A follower's deletions do not count.
-    private let deletedUpTo: Atomic<Int64> = Atomic(0)
+    private let deletion: Atomic<Int64> = Atomic(0)
     private let topicTraffic: LazyReference<TrafficCounters> = LazyReference()
     private let shard: LazyReference<ShardStatus> = LazyReference()
 
@@ -89,28 +85,11 @@ package final class Partition: Sendable {
         self.init(id, topicID, disk, state, nil, ReplicaLog(nil, writeCaching: false))
     }
 
-    package func noteGaps(endingAt ends: [Offset]) {
-        firstGapEnd.store(ends.min()?.value ?? -1, ordering: .relaxed)
-        lastGapEnd.store(ends.max()?.value ?? -1, ordering: .relaxed)
-    }
-
-    /// The log starts among lost records, so it may start later than any deletion has asked for.
-    package var startsAfterLoss: Bool {
-        let (first, last) = (firstGapEnd.load(ordering: .relaxed), lastGapEnd.load(ordering: .relaxed))
-        return first >= 0 && first <= tier.logStart.value && tier.logStart.value <= last
-    }
+    /// How far retention or DeleteRecords has asked this replica to delete. The metadata learns of it a moment later.
+    package var deletedUpTo: Offset { Offset(deletion.load(ordering: .sequentiallyConsistent)) }
 
     /// Call it before the log start moves.
-    func willDelete(upTo offset: Offset) { deletedUpTo.max(offset.value, ordering: .sequentiallyConsistent) }
-
-    /// The part of the log start that is known to result from deletions, and that a mirror may therefore follow.
-    /// - Parameter afterLoss: the topic has lost records, so this replica or an earlier leader may have started later.
-    package func confirmedStart(afterLoss: Bool) -> Offset {
-        if startsAfterLoss { return 0 }
-        let start: Offset = tier.logStart
-        let deleted: Offset = Offset(deletedUpTo.load(ordering: .sequentiallyConsistent))
-        return afterLoss ? min(start, max(deleted, tier.log?.start ?? 0)) : start
-    }
+    func willDelete(upTo offset: Offset) { deletion.max(offset.value, ordering: .sequentiallyConsistent) }
 
     // MARK: - Locks
 

@@ -156,7 +156,7 @@ package struct PartitionStorage {
                     history: scope.history),
                 start > log.startOffset
             {
-                partition.willDelete(upTo: start)
+                partition.willDelete(upTo: log.recordsEnd(before: start))
             }
             let deleted = try log.applyRetention(
                 now: scope.time, highWatermark: scope.appliesPolicy ? highWatermark : log.startOffset,

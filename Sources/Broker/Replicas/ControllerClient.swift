@@ -1,6 +1,8 @@
 package import BrokerRuntime
 import HashTreeCollections
 package import Metadata
+
+package import Partitions
 package import Vocabulary
 
 /// Sends commands to the controller through the quorum loop, and completes each once it has taken effect here.
@@ -43,6 +45,22 @@ package final class ControllerClient: LoopService {
     /// - Parameter epoch: the broker epoch that the command was sent in.
     func shouldRetry(after outcome: CommandOutcome, epoch: Int64) -> Bool {
         outcome.error?.code == QuorumNews.noLeader.code && epoch == loop.brokerEpoch && !loop.isStopped
+    }
+
+    /// Records how far these replicas were asked to delete. A deletion does not wait for that, since it may be what
+    /// frees the controller's disk.
+    /// - Parameter completion: called when that is committed, or after a second.
+    package func reportDeletions(of partitions: [Partition], completion: @escaping () -> Void = {}) {
+        let new: [Partition] = partitions.filter { $0.deletedUpTo > loop.image.remote.deletedUpTo($0.key) }
+        guard !new.isEmpty, loop.image.metadataVersion >= .safeDefaults else { return completion() }
+        var pending: (() -> Void)? = completion
+        for start in stride(from: 0, to: new.count, by: MetadataDecision.recordsPerBatchMax) {
+            let some = new[start...].prefix(MetadataDecision.recordsPerBatchMax)
+            submitWithRetry(.remote(.reportDeletions(some.map { ($0.key, $0.deletedUpTo) }))) {
+                pending.take()?()
+            }
+        }
+        loop.after(ms: 1000) { pending.take()?() }
     }
 
     /// Tells the controller which log directories hold these replicas (KIP-858).

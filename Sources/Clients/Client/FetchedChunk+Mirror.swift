@@ -25,8 +25,8 @@ extension FetchedChunk {
     }
 
     /// The committed records from `from` on. Aborted records and transaction markers become gaps.
-    package func mirrored() throws(RecordError) -> Mirrored {
-        var result = Mirrored(run: MirrorRun(at: from.value))
+    package func mirrored(deleting deletions: MirrorRun.Deletions = .init()) throws(RecordError) -> Mirrored {
+        var result = Mirrored(run: MirrorRun(at: from.value, deleting: deletions))
         try forEachBatch { batch, header, isCommittedData throws(RecordError) in
             guard header.nextOffset > result.run.end else { return true }
             if header.baseOffset > result.run.end || header.recordCount <= header.lastOffsetDelta {

@@ -14,16 +14,19 @@ struct RemoteController {
         switch command {
         case .commit(let key, let epoch, let previous, let state):
             let next: RemoteLogState = try commit(state, after: previous, to: try log(key, ledIn: epoch))
-            return losses(in: [(key, next)]) + [.remote(.log(key, next))]
+            return [.remote(.log(key, next))]
         case .trim(let key, let epoch, let start):
             let old = try log(key, ledIn: epoch)
             guard start > old.start else { return [] }
-            return erase(image.remote.packs(of: key)) + [
+            // After a reset of the bucket, a leader also gives up the records that no replica has.
+            let isLoss: Bool = old.manifest == nil && image.remote.reupload(of: key) != nil
+            return (isLoss ? [] : deleted(key, upTo: start)) + erase(image.remote.packs(of: key)) + [
                 .remote(.log(key, old.trimmed(to: start)))
             ]
         case .expire(let key, let epoch, let start):
             let old = try log(key, ledIn: epoch)
-            return start > old.start ? [.remote(.log(key, old.trimmed(to: start)))] : []
+            return start > old.start
+                ? deleted(key, upTo: start) + [.remote(.log(key, old.trimmed(to: start)))] : []
         case .commitPack(let series, let offset, let uploads):
             return try commit(uploads, in: PackRange(series: series, last: offset))
         case .restore(let history, let records, let isLast):
@@ -42,9 +45,7 @@ struct RemoteController {
             guard schedule.marker == marker else { return [] }
             schedule.fail("the bucket was reset")
             (schedule.marker, schedule.isCollected) = (nil, true)
-            let uploaded: [TopicIDPartition] = image.remote.uploadedPartitions
-            return image.lossRecords(for: uploaded) + [.remote(.schedule(schedule))]
-                + uploaded.flatMap(forgetManifest)
+            return [.remote(.schedule(schedule))] + image.remote.uploadedPartitions.flatMap(forgetManifest)
         case .reportStart(let key, let broker, let start):
             guard var reupload = image.remote.reupload(of: key), reupload.starts[broker] != start,
                 reupload.starts[broker] ?? start < start
@@ -59,7 +60,10 @@ struct RemoteController {
             // The bucket may have been reset again.
             let isCurrent = try log(key, ledIn: epoch).manifest?.name == manifest
             return isCurrent && image.remote.reupload(of: key) != nil ? [.remote(.reupload(key, nil))] : []
-        case .reportLoss(let key): return image.topics[key.topic] == nil ? [] : image.lossRecords(for: [key])
+        case .reportDeletions(let deletions):
+            return Dictionary(deletions, uniquingKeysWith: max).sorted { $0.key < $1.key }.flatMap {
+                deleted($0, upTo: $1)
+            }
         case .restartBackup(let key, let epoch, let manifest):
             let old = try log(key, ledIn: epoch)
             guard old.manifest?.name == manifest, image.remote.isBackedUpByDefault(key.topic),
@@ -207,16 +211,14 @@ struct RemoteController {
         }
         let ranges: [PackRange] = Set(erased).sorted { ($0.series, $0.last) < ($1.series, $1.last) }
         return logs.isEmpty
-            ? [] : ranges.flatMap(erase) + losses(in: logs) + logs.map { .remote(.log($0, $1)) }
+            ? [] : ranges.flatMap(erase) + logs.map { .remote(.log($0, $1)) }
     }
 
-    /// A first upload stores its leader's log start, which mirrors would then take for a deletion.
-    private func losses(in logs: [(key: TopicIDPartition, log: RemoteLogState)]) -> [MetadataRecord] {
-        image.lossRecords(
-            for: logs.filter { key, log in
-                image.remote.lossCounts[key.topic] != nil && image.remote[key]?.manifest == nil
-                    && log.start > image.remote[key]?.start ?? 0
-            }.map(\.key))
+    private func deleted(_ key: TopicIDPartition, upTo offset: Offset) -> [MetadataRecord] {
+        guard image.metadataVersion >= .safeDefaults, image.partitions[key] != nil,
+            offset > image.remote.deletedUpTo(key)
+        else { return [] }
+        return [.remote(.deleted(key, upTo: offset))]
     }
 
     private func erase(_ range: PackRange?) -> [MetadataRecord] {

@@ -168,7 +168,7 @@ package enum TopicProperties {
         "What `mirror` has found to be wrong with this copy. Needletail only.")
     package static let mirrorSourceGeneration: Setting<String?> = .init(
         "mirror.source.generation", nil, in: .nonEmpty, of: .topic, isListed: false,
-        "The state of the source in which `mirror` last checked it for lost records. Needletail only.")
+        "Unused; `mirror` set it before level 23. Needletail only.")
     /// Set on `_schemas`, so that nodes without the registry protect the topic too.
     package static let schemaRegistryManaged: Setting<String?> = .init(
         "schema.registry.managed", nil, in: .oneOf(["true"]), of: .topic, isListed: false,

@@ -15,11 +15,16 @@ package enum MirrorConfig {
     package static let demotion: String = TopicProperties.mirrorDemotion.name
     /// A list of what is wrong with the copy.
     package static let faults: String = TopicProperties.mirrorFaults.name
-    /// The source's `LogGeneration` in which the mirror has found no loss.
+    /// Unused. Copies from before level 23 have it.
     package static let sourceGeneration: String = TopicProperties.mirrorSourceGeneration.name
     package static let names: [String] = [demotion, endOffsets, faults, promoted, source, sourceGeneration]
     /// What `source` begins with while `topic restore` fills the topic.
     package static let restorePrefix: String = "restore"
+
+    /// DescribeConfigs returns these on request. The first changes with a restore or a recovery of the cluster.
+    package static let history: String = "mirror.generation"
+    /// One for each partition, whose number is appended. See `RemoteImage.deletedUpTo`.
+    package static let deletedUpTo: String = "mirror.confirmed.start"
 
     package static func isBeingRestored(_ topic: String, in image: ClusterImage) -> Bool {
         image.config(.topic(topic))[source]?.hasPrefix(restorePrefix + "/") == true

@@ -22,9 +22,33 @@ package struct MirrorRun: Sendable {
     package private(set) var end: Int64
     package private(set) var bytes: [UInt8] = []
     package private(set) var recordCount: Int64 = 0
+    /// The keys that still need a tombstone. They take the first offsets that have no record.
+    package private(set) var deletions: Deletions
     private var last: (at: Int, header: BatchHeader)?
 
-    package init(at start: Int64) { (self.start, end) = (start, start) }
+    package struct Deletions: Equatable, Sendable {
+        package var keys: [[UInt8]] = []
+        package var timestamp: Int64 = -1
+        /// From this offset on, a key may have a value again.
+        package var end: Int64 = 0
+
+        package init() {}
+
+        /// A record without a value.
+        fileprivate mutating func take(at offset: Int64, base: Int64, timestampDelta: Int64) -> [UInt8]? {
+            guard offset < end, let key = keys.popLast() else { return nil }
+            var (body, record): ([UInt8], [UInt8]) = ([0], [])
+            for number in [timestampDelta, offset - base, Int64(key.count)] { body.appendVarint(number) }
+            body += key
+            for number: Int64 in [-1, 0] { body.appendVarint(number) }
+            record.appendVarint(Int64(body.count))
+            return record + body
+        }
+    }
+
+    package init(at start: Int64, deleting deletions: Deletions = Deletions()) {
+        (self.start, end, self.deletions) = (start, start, deletions)
+    }
 
     package var isEmpty: Bool { end == start }
 
@@ -33,6 +57,16 @@ package struct MirrorRun: Sendable {
     @discardableResult
     package mutating func skip(to offset: Int64) -> Bool {
         let limit = offset - start > Self.spanMax ? start + Self.spanMax : offset
+        while end < limit, let record = deletions.take(at: end, base: end, timestampDelta: 0) {
+            let (at, time): (Int, Int64) = (bytes.count, deletions.timestamp)
+            bytes += repeatElement(0, count: BatchHeader.byteCount) + record
+            recordCount += 1
+            seal(
+                BatchHeader(
+                    attributes: 0, recordCount: 1, baseOffset: end, leaderEpoch: BatchHeader.mirroredEpoch,
+                    baseTimestamp: time, maxTimestamp: time, producerID: -1, producerEpoch: -1,
+                    baseSequence: -1), at: at)
+        }
         if end < limit, var last, limit - last.header.baseOffset <= Self.batchSpanMax {
             last.header.lastOffsetDelta = Int32(limit - 1 - last.header.baseOffset)
             seal(last.header, at: last.at)
@@ -60,10 +94,10 @@ package struct MirrorRun: Sendable {
         header.partitionLeaderEpoch = BatchHeader.mirroredEpoch
         (header.producerID, header.producerEpoch, header.baseSequence) = (-1, -1, -1)
         let at = bytes.count
-        if source.baseOffset == end {
+        if source.baseOffset == end, deletions.keys.isEmpty || source.recordCount > source.lastOffsetDelta {
             batch.withUnsafeBytes { bytes.append(contentsOf: $0) }
         } else {
-            let rest = try Self.records(of: batch, &header, from: end)
+            let rest = try Self.records(of: batch, &header, from: end, &deletions)
             if header.recordCount == 0 { return skip(to: source.nextOffset) }
             bytes += rest
         }
@@ -80,18 +114,32 @@ package struct MirrorRun: Sendable {
     }
 
     /// Rebuilds a batch so that it starts at `offset`, as when DeleteRecords has removed its first records.
-    private static func records(of batch: RawSpan, _ header: inout BatchHeader, from offset: Int64)
+    /// Tombstones fill its free offsets.
+    private static func records(
+        of batch: RawSpan, _ header: inout BatchHeader, from offset: Int64, _ deletions: inout Deletions
+    )
         throws(RecordError) -> [UInt8]
     {
         let (source, shift) = (header, offset - header.baseOffset)
         var kept: [UInt8] = []
-        var count: Int32 = 0
+        var (count, free, timestampDelta): (Int32, Int64, Int64) = (0, offset, 0)
+        func fill(before end: Int64) {
+            while free < end,
+                let record = deletions.take(at: free, base: offset, timestampDelta: timestampDelta)
+            {
+                kept += record
+                (count, free) = (count + 1, free + 1)
+            }
+            free = end + 1
+        }
         try withPayload(of: batch, header: source, limit: payloadBytesMax) { payload throws(RecordError) in
             var at = 0
             for _ in 0..<source.recordCount {
                 var field = at
                 let record = try readRecord(payload, &at)
+                timestampDelta = record.timestampDelta
                 if record.offsetDelta < shift { continue }
+                fill(before: source.baseOffset + Int64(record.offsetDelta))
                 _ = try scanVarint(payload, &field)
                 field += 1
                 _ = try scanVarlong(payload, &field)
@@ -105,6 +153,7 @@ package struct MirrorRun: Sendable {
                 count += 1
             }
         }
+        fill(before: source.nextOffset)
         (header.baseOffset, header.recordCount) = (offset, count)
         header.lastOffsetDelta -= Int32(shift)
         return kept.withUnsafeBytes {

@@ -64,7 +64,6 @@ struct Recovery {
         }
         if let next = inventory.segments.filter({ $0 > loss.segment }).min() { try refuseIfUploaded(loss, upTo: next) }
         hasAcceptedGap = true
-        report.gapEnds += inventory.segments.filter { $0 > loss.segment }.min().map { [$0] } ?? []
         report.warnings.append("\(path): \(loss.detail); the partition has no other intact replica and continues without these records")
     }
 

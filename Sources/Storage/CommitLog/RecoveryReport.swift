@@ -48,8 +48,6 @@ package struct RecoveryReport: Equatable, Sendable {
     package var mayHaveLostWrites: Bool = false
     /// Valid batches that followed missing bytes, and were truncated with them.
     package var droppedBatches = 0
-    /// The base offsets of the segments that follow lost records.
-    package var gapEnds: [Offset] = []
     package var rebuiltIndexes = 0
     package var ignoredSnapshots = 0
     package var removedFiles: [String] = []

@@ -59,7 +59,7 @@ package struct MirrorCopier: Sendable {
     private var warnings: [String] = []
     package private(set) var copiedBytes: Int64 = 0
     package private(set) var copiedRecords: Int64 = 0
-    /// Counts the acknowledged runs, also those without records.
+    /// Counts the acknowledged runs, also those without records, and the searches.
     package private(set) var writeCount: Int = 0
     /// Of the warnings taken so far.
     package private(set) var warningCount: Int = 0
@@ -111,6 +111,23 @@ package struct MirrorCopier: Sendable {
         hasUnstoredDamage = slots.values.contains { !$0.copy.unstoredDamage.isEmpty }
     }
 
+    /// A copy that waits for a search for deleted keys, and has nothing else to do.
+    package var copyToSearch: PartitionCopy? {
+        slots.values.lazy.filter {
+            $0.copy.awaitsSearch && $0.copy.runs.isEmpty && $0.copy.unstoredDamage.isEmpty && !$0.isReading
+        }
+        .map(\.copy).min { $0.place < $1.place }
+    }
+
+    /// - Parameter copy: as it was when the search began.
+    package mutating func searched(_ copy: PartitionCopy, _ change: (inout PartitionCopy) -> Void) {
+        let key = Key(targetID: copy.topic.targetID, partition: copy.place.partition)
+        guard slots[key]?.copy.generation == copy.generation else { return }
+        change(&slots[key]!.copy)
+        warnings += slots[key]!.copy.takeWarnings().map { "\(copy.place): \($0)" }
+        writeCount += 1
+    }
+
     // MARK: - Held runs
 
     package mutating func takeHeldRuns() -> [HeldRun] { exchange(&heldRuns, with: []) }
@@ -160,7 +177,8 @@ package struct MirrorCopier: Sendable {
             if slot.hasWritableRun, !slot.isWriting { add(nil) }
             if slot.isReading { continue }
             // One run is being written while the next is fetched.
-            let mayRead = copy.runs.count < 2 && !(copy.step == .targetEnd && slot.isWriting)
+            let mayRead =
+                copy.runs.count < 2 && !copy.awaitsSearch && !(copy.step == .targetEnd && slot.isWriting)
             if mayRead { add(copy.step) }
             if !mayRead || copy.step != .sourceRecords {
                 waitingLeaders.insert(source[copy.place]?.leader ?? .none)

@@ -21,7 +21,7 @@ package struct MirrorFault: Hashable, Sendable, CustomStringConvertible {
         /// A group's position cannot be copied, or is later than on the source.
         case wrongPosition = "wrong-position"
 
-        // These cannot be found again later, and stay until the operator removes them.
+        // These cannot be found again later, and stay until the operator removes them. The mirror repairs the first if it can.
 
         case missedTombstones = "missed-tombstones"
         case skipped

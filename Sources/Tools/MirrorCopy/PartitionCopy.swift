@@ -14,12 +14,14 @@ package struct MirroredTopic: Equatable, Sendable {
     package let tombstoneRetentionMs: Int64?
     /// The partitions with the fault `lostEnd`.
     package let lostEnds: Set<Int32>
+    /// Those with the fault `missedTombstones`.
+    package let missedTombstones: Set<Int32>
 
     package init(
         name: String, sourceID: TopicID, targetID: TopicID, partitionCount: Int, tombstoneRetentionMs: Int64?,
-        lostEnds: Set<Int32> = []
+        lostEnds: Set<Int32> = [], missedTombstones: Set<Int32> = []
     ) {
-        self.lostEnds = lostEnds
+        (self.lostEnds, self.missedTombstones) = (lostEnds, missedTombstones)
         (self.name, self.sourceID, self.targetID) = (name, sourceID, targetID)
         (self.partitionCount, self.tombstoneRetentionMs) = (partitionCount, tombstoneRetentionMs)
     }
@@ -35,6 +37,18 @@ package struct PartitionCopy: Sendable {
         case targetTail
         case sourceStart
         case sourceRecords
+    }
+
+    /// A tombstone that the source has removed leaves a free offset, at which the copy can write it again.
+    package enum Repair: Equatable, Sendable {
+        /// The copy waits until the logs have been searched for the keys that only the target has.
+        case due(isSecond: Bool)
+        /// The search is repeated when the copy has reached `end`.
+        case filling(MirrorRun.Deletions)
+        /// A search has found no such key.
+        case verified
+        /// The copy had passed the free offsets.
+        case failed
     }
 
     package let place: TopicPartition
@@ -62,6 +76,9 @@ package struct PartitionCopy: Sendable {
     package private(set) var unstoredDamage: Set<MirrorFault.Kind> = []
     package private(set) var lastSourceEpoch: Int32 = -1
 
+    /// Nil while no tombstone may have been missed.
+    package private(set) var repair: Repair?
+
     private var next: Int64 = 0
     /// The source's last stable offset when the copy started.
     private var goal: Int64?
@@ -84,6 +101,7 @@ package struct PartitionCopy: Sendable {
     package init(_ topic: MirroredTopic, partition: Int32) {
         (self.topic, place) = (topic, TopicPartition(topic: topic.name, partition: partition))
         hasLostEnd = topic.lostEnds.contains(partition)
+        if topic.missedTombstones.contains(partition) { repair = .due(isSecond: false) }
     }
 
     /// Compares the logs again if a loss was found elsewhere, or if the operator has removed its fault.
@@ -92,6 +110,7 @@ package struct PartitionCopy: Sendable {
             topic.lostEnds.contains(place.partition), new.lostEnds.contains(place.partition)
         )
         topic = new
+        if repair == nil, new.missedTombstones.contains(place.partition) { repair = .due(isSecond: false) }
         guard wasLost != isLost, isLost != hasLostEnd else { return }
         (step, runs, check, lastSourceEpoch) = (.targetEnd, [], nil, -1)
         (hasLostEnd, hasDiverged, notBefore) = (true, false, Instant(nanoseconds: .min))
@@ -102,10 +121,17 @@ package struct PartitionCopy: Sendable {
     package var isConfirmed: Bool { source != nil && step == .sourceRecords && check == nil && !hasLostEnd }
     /// Whether it has stopped at an error that retries do not solve.
     package var isBlocked: Bool { problem != nil && !mayRecover && !hasLostEnd }
+    private var isRepairing: Bool { ![nil, .verified, .failed].contains(repair) }
+    /// It fetches nothing until `searched`, which may be called once its runs are written.
+    package var awaitsSearch: Bool {
+        if case .due = repair { step == .sourceRecords && check == nil && !hasLostEnd } else { false }
+    }
     package var fetchOffset: Int64 { check?.cursor ?? next }
     package var hasUnfetchedRecords: Bool { source.map { next < $0.stable } ?? true }
     /// Whether the target has everything that was committed at the source when the copy started.
-    package var isCaughtUp: Bool { problem == nil && !hasLostEnd && goal != nil && goal! <= copiedEnd ?? -1 }
+    package var isCaughtUp: Bool {
+        problem == nil && !hasLostEnd && !isRepairing && goal != nil && goal! <= copiedEnd ?? -1
+    }
     package var lag: Int64? {
         source.flatMap { source in copiedEnd.map { max(0, source.end - max($0, source.start)) } }
     }
@@ -124,6 +150,23 @@ package struct PartitionCopy: Sendable {
     }
 
     package mutating func damageWasStored(_ kinds: Set<MirrorFault.Kind>) { unstoredDamage.subtract(kinds) }
+
+    /// - Parameter found: the keys that the source had deleted when the search began.
+    package mutating func searched(_ found: MirrorRun.Deletions, beganAt clock: Timestamp) {
+        guard awaitsSearch, case .due(let isSecond) = repair else { return }
+        tombstones = TombstoneWatch()
+        tombstones.resume(after: clock.milliseconds)
+        // The first search may have relied on tombstones that the source removes before they are copied.
+        if !isSecond, next < found.end {
+            repair = .filling(found)
+            return
+        }
+        repair = found.keys.isEmpty ? .verified : .failed
+        if repair == .verified { return }
+        warnings.append(
+            "the target has \(found.keys.count) of the keys that the source has deleted; delete the topic on the target and copy it again"
+        )
+    }
 
     // MARK: - Responses
 
@@ -203,13 +246,21 @@ package struct PartitionCopy: Sendable {
                 check = nil
             }
             (hasLostEnd, endsEarlySince) = (false, nil)
-            let mirrored = try chunk.mirrored()
+            var deletions = MirrorRun.Deletions()
+            if case .filling(let pending) = repair { deletions = pending }
+            let mirrored = try chunk.mirrored(deleting: deletions)
             let stable = data.lastStableOffset >= 0 ? data.lastStableOffset : data.highWatermark
             (source, goal) = ((max(0, data.logStartOffset), stable, data.highWatermark), goal ?? stable)
             lagClock.observe(sourceEnd: data.highWatermark, at: now)
             if let copiedEnd { lagClock.advance(to: copiedEnd) }
             checkTombstones(removed: mirrored.firstRemoved, stable: stable, clock)
+            if awaitsSearch { return }
             if !mirrored.run.isEmpty { enqueue(mirrored.run, epoch: mirrored.lastEpoch) }
+            if case .filling = repair {
+                repair =
+                    next < min(deletions.end, stable)
+                    ? .filling(mirrored.run.deletions) : .due(isSecond: true)
+            }
             if runs.isEmpty { succeeded() }
         } catch {
             var reason = "the source has a corrupt batch after offset \(next) (\(error))"
@@ -247,9 +298,11 @@ package struct PartitionCopy: Sendable {
     private mutating func succeeded() { (failures, failingSince, problem) = (0, nil, nil) }
 
     /// The source may have changed meanwhile, so its last copied record is compared again.
-    mutating func restart(_ reason: String, isRetriable: Bool, at now: Instant) {
+    package mutating func restart(_ reason: String, isRetriable: Bool, at now: Instant) {
         (step, runs, check, lastSourceEpoch) = (.targetEnd, [], nil, -1)
         generation += 1
+        // The dropped runs may have had tombstones.
+        if isRepairing { repair = .due(isSecond: false) }
         let since = failingSince ?? now
         (failingSince, failures, mayRecover) = (since, failures + 1, isRetriable)
         notBefore = now.adding(milliseconds: isRetriable ? 50 << Int64(min(failures, 5)) : 5000)
@@ -279,15 +332,15 @@ package struct PartitionCopy: Sendable {
 
     /// Like any consumer, a mirror that lags by more than `delete.retention.ms` can miss tombstones.
     private mutating func checkTombstones(removed: Int64?, stable: Int64, _ clock: Timestamp) {
-        guard let retention = topic.tombstoneRetentionMs,
+        guard let retention = topic.tombstoneRetentionMs, repair ?? .verified == .verified,
             tombstones.read(
                 from: next, removed: removed, stable: stable, retentionMs: retention,
                 nowMs: clock.milliseconds), let offset = removed
         else { return }
         unstoredDamage.insert(.missedTombstones)
+        repair = .due(isSecond: false)
         warnings.append(
-            "the source compacted offset \(offset) before it was copied and may have removed tombstones, so deleted "
-                + "keys may remain on the target; to be certain, delete the topic on the target and copy it again"
+            "the source compacted offset \(offset) before it was copied and may have removed tombstones; searching the copy for deleted keys"
         )
     }
 }

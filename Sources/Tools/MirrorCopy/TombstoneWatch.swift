@@ -7,7 +7,6 @@ struct TombstoneWatch: Sendable {
 
     /// A tombstone from `offset` on was first cleaned after `time`. Ascending.
     private var marks: [(offset: Int64, time: Int64)] = []
-    private var hasWarned: Bool = false
 
     /// After a restart, the timestamp of the last copied record stands in for the time of its read. Without one,
     /// any gap is old enough.
@@ -16,7 +15,7 @@ struct TombstoneWatch: Sendable {
     }
 
     /// - Parameter removed: the first offset that compaction has removed from the response.
-    /// - Returns: true for the first gap that is old enough.
+    /// - Returns: true for a gap that is old enough.
     mutating func read(from offset: Int64, removed: Int64?, stable: Int64, retentionMs: Int64, nowMs: Int64)
         -> Bool
     {
@@ -25,8 +24,6 @@ struct TombstoneWatch: Sendable {
         if marks.count < Self.marksMax, nowMs - marks[marks.count - 1].time > retentionMs / 16 {
             marks.append((stable, nowMs))
         }
-        guard !hasWarned, removed != nil, nowMs - marks[0].time > retentionMs else { return false }
-        hasWarned = true
-        return true
+        return removed != nil && nowMs - marks[0].time > retentionMs
     }
 }

@@ -50,8 +50,8 @@ struct FaultDescription {
             "a group's position cannot be copied, or is later than on the source, so the group may skip records; "
                 + "'mirror promote --dry-run --from SOURCE' names it"
         case .missedTombstones:
-            "the source may have removed tombstones before they were copied, so deleted keys may remain; to be certain, "
-                + "delete the topic on the target and copy it again"
+            "the source may have removed tombstones before they were copied, so deleted keys may remain; if the mirror "
+                + "does not repair that, delete the topic on the target and copy it again"
         case .skipped: "the source removed records before they were copied"
         case .missingSchemas:
             "its records seem to have schema ids that were not copied; its consumers need a registry with the source's ids"

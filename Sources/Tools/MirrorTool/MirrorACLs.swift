@@ -14,7 +14,7 @@ final class MirrorACLs {
     /// The source's ACLs as of the last complete copy.
     private var copied: Set<ACLBinding>?
 
-    /// See `history(of:)`. It was read before `copied`.
+    /// See `SourceReports(source).history(of: )`. It was read before `copied`.
     private var copiedHistory: String?
 
     private static let namedMax: Int = 20
@@ -31,7 +31,7 @@ final class MirrorACLs {
     @discardableResult
     func copy(validateOnly: Bool = false, for inventory: MirrorInventory? = nil) throws -> Int {
         let topics: [String] = inventory?.topics.filter { $0.source != nil }.map(\.name) ?? []
-        let history: String? = try history(of: topics)
+        let history: String? = try SourceReports(source).history(of: topics)
         guard let wanted = try describe(source), wanted != copied ?? [] else {
             copiedHistory = history
             return 0
@@ -74,17 +74,8 @@ final class MirrorACLs {
     private func isRebuilt(since inventory: MirrorInventory, _ topics: [String]) throws -> Bool {
         if inventory.isSourceEmpty || topics.isEmpty { return inventory.isSourceEmpty }
         let view: ClusterView = try source.metadata()
-        return try copiedHistory != nil && history(of: topics) != copiedHistory
+        return try copiedHistory != nil && SourceReports(source).history(of: topics) != copiedHistory
             || !inventory.topics.contains { $0.source != nil && view.topics[$0.name]?.id == $0.source?.id }
-    }
-
-    /// Changes with a restore or a recovery of the source. Nil if it has none of these topics.
-    private func history(of topics: [String]) throws -> String? {
-        for names in topics.chunks(of: MirrorCluster.itemsPerRequest) {
-            let found: [String: LogGeneration?] = try SourceReports(source).generations(of: names)
-            if let generation = found.min(by: { $0.key < $1.key }) { return generation.value?.history ?? "" }
-        }
-        return nil
     }
 
     /// Names the differences. A promotion does not copy them: the source's may be revocations that end its use.

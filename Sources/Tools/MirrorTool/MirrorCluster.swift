@@ -105,13 +105,16 @@ struct MirrorCluster {
     }
 
     func read(
-        _ place: TopicPartition, from offset: Int64, bytesMax: Int32, _ body: (FetchedChunk) throws -> Void
+        _ place: TopicPartition, from offset: Int64, bytesMax: Int32, isCommitted: Bool = false,
+        _ body: (FetchedChunk) throws -> Void
     ) throws {
         var isRetry = false
         try retrying(needs: "read on the topic") {
             if exchange(&isRetry, with: true) { _ = try metadata() }
             do {
-                try PageReader(connection).chunk(of: place, from: offset, bytesMax: bytesMax).map(body)
+                try PageReader(connection, readsCommitted: isCommitted).chunk(
+                    of: place, from: offset, bytesMax: bytesMax
+                ).map(body)
             } catch let error as PartitionError {
                 throw error.cause.about("\(place)")
             } catch let error as RecordError {

@@ -6,19 +6,16 @@ import Metadata
 import MirrorCopy
 import Vocabulary
 
-/// Keeps each copy's faults, and the source generation that it was checked in, in the configs of the target's topic.
+/// Keeps each copy's faults in the configs of the target's topic.
 /// What the target refuses to store lasts as long as this process.
 final class MirrorFaultStore {
     private struct Entry {
         let name: String
         /// As of the last inventory.
         var stored: Set<MirrorFault> = []
-        var storedGeneration: LogGeneration?
         /// Changes that no inventory has shown yet: true for a fault that was added.
         var changes: [MirrorFault: Bool] = [:]
-        var generation: LogGeneration?
         var unsent: Set<MirrorFault> = []
-        var isGenerationUnsent: Bool = false
 
         var faults: Set<MirrorFault> {
             stored.union(changes.keys).filter { changes[$0] ?? true }
@@ -48,29 +45,15 @@ final class MirrorFaultStore {
         guard let id = topic.target?.id else { return }
         var entry = entries[id] ?? Entry(name: topic.name)
         entry.stored = topic.storedFaults
-        entry.storedGeneration = topic.targetConfigs[MirrorConfig.sourceGeneration].map {
-            LogGeneration($0.value)
-        }
         entry.changes = entry.changes.filter { [entry] in
             entry.unsent.contains($0.key) || entry.stored.contains($0.key) != $0.value
         }
-        if entry.generation == entry.storedGeneration { entry.generation = nil }
         entries[id] = entry
     }
 
     func faults(of id: TopicID) -> Set<MirrorFault> { entries[id]?.faults ?? [] }
 
-    func generation(of id: TopicID) -> LogGeneration {
-        entries[id].flatMap { $0.generation ?? $0.storedGeneration } ?? .initial
-    }
-
     // MARK: - Changes, which `flush` sends
-
-    func accept(_ generation: LogGeneration, of id: TopicID) {
-        guard generation != self.generation(of: id) else { return }
-        entries[id]?.generation = generation
-        entries[id]?.isGenerationUnsent = true
-    }
 
     func set(_ fault: MirrorFault, isPresent: Bool, in id: TopicID) {
         guard let entry = entries[id], entry.changes[fault] ?? entry.stored.contains(fault) != isPresent
@@ -99,6 +82,12 @@ final class MirrorFaultStore {
         for copies in Dictionary(grouping: copies, by: \.topic.targetID).values {
             let topic = copies[0].topic
             set(.lostEnd, partitions: copies.filter(\.hasLostEnd).map(\.place.partition), of: topic)
+            // Only a comparison of all the suspect logs ends this fault.
+            if copies.contains(where: { $0.repair == .verified }),
+                copies.allSatisfy({ $0.repair ?? .verified == .verified })
+            {
+                set(.missedTombstones, partitions: [], of: topic)
+            }
             let blocked = copies.filter(\.isBlocked).map(\.place.partition)
             // A copy that has just started has not met the error yet.
             if !blocked.isEmpty || copies.allSatisfy(\.isCaughtUp) {
@@ -137,7 +126,7 @@ final class MirrorFaultStore {
                 set(fault, isPresent: true, in: copy.topic.targetID)
             }
         }
-        let changed = entries.filter { !$0.value.unsent.isEmpty || $0.value.isGenerationUnsent }
+        let changed = entries.filter { !$0.value.unsent.isEmpty }
         for (id, entry) in changed.sorted(by: { $0.value.name < $1.value.name }) {
             for request in Self.requests(for: entry) {
                 guard let result = try connection.call(request).responses.first(where: { $0.errorCode != 0 })
@@ -146,13 +135,11 @@ final class MirrorFaultStore {
                 break
             }
             entries[id]!.unsent.subtract(entry.unsent)
-            entries[id]!.isGenerationUnsent = false
         }
         link.damageWasStored(of: damaged)
     }
 
-    /// APPEND and SUBTRACT do not overwrite what another mirror stores. The generation comes after the faults that
-    /// its check has found.
+    /// APPEND and SUBTRACT do not overwrite what another mirror stores.
     private static func requests(for entry: Entry) -> [IncrementalAlterConfigsRequest] {
         func change(_ operation: ConfigAlteration.Operation, _ name: String, _ value: String)
             -> IncrementalAlterConfigsRequest
@@ -167,9 +154,6 @@ final class MirrorFaultStore {
             if items.isEmpty { continue }
             requests.append(
                 change(isAdded ? .append : .subtract, MirrorConfig.faults, items.joined(separator: ",")))
-        }
-        if entry.isGenerationUnsent, let generation = entry.generation {
-            requests.append(change(.set, MirrorConfig.sourceGeneration, generation.description))
         }
         return requests
     }

@@ -118,7 +118,11 @@ struct MirrorInventory {
                 partitionCount: min(source.partitions.count, target.partitions.count),
                 tombstoneRetentionMs: Self.compacts(sourceConfigs)
                     ? sourceConfigs["delete.retention.ms"].flatMap { Int64($0.value) } ?? .max : nil,
-                lostEnds: Set(faults.filter { $0.kind == .lostEnd }.compactMap(\.partition)))
+                lostEnds: Set(faults.filter { $0.kind == .lostEnd }.compactMap(\.partition)),
+                missedTombstones: Set(
+                    faults.filter { $0.kind == .missedTombstones }.flatMap {
+                        $0.partition.map { [$0] } ?? Array(0..<Int32(target.partitions.count))
+                    }))
         }
 
     }

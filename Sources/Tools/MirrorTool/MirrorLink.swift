@@ -3,6 +3,7 @@ import ArgumentParser
 import Client
 import CommandSupport
 import MirrorCopy
+import Records
 import Vocabulary
 import Wire
 
@@ -47,6 +48,9 @@ final class MirrorLink {
     private var drivers: [Side: any AdminTransport] = [:]
     private var tokens: [(channel: MirrorCopier.Channel, token: Int)] = []
     private var nextSchedule: Instant = Instant(nanoseconds: 0)
+    private var nextSearch: Instant = Instant(nanoseconds: 0)
+    /// A retry waits on the link.
+    private var isSearching: Bool = false
 
     init(on host: any MirrorHost, timeoutMs: Int64, bytesPerSecond: Int? = nil) {
         (self.host, self.timeoutMs) = (host, timeoutMs)
@@ -110,6 +114,26 @@ final class MirrorLink {
             try turn(until: limit)
             try schemas?.checkWaitingRuns()
             try faults?.storeDamage()
+            try searchForDeletedKeys()
+        }
+    }
+
+    /// The other partitions are copied meanwhile.
+    private func searchForDeletedKeys() throws {
+        guard !isSearching, now >= nextSearch else { return }
+        nextSearch = now.adding(milliseconds: 50)
+        guard let copy = copier.copyToSearch else { return }
+        isSearching = true
+        defer { (isSearching, nextSearch, nextSchedule) = (false, now, now) }
+        let began: Timestamp = host.wallTime
+        do {
+            let found: MirrorRun.Deletions = try DeletedKeySearch(self, copy.place).run(
+                upTo: copy.fetchOffset)
+            copier.searched(copy) { $0.searched(found, beganAt: began) }
+        } catch let error as MirrorError {
+            copier.searched(copy) { [now] in
+                $0.restart(error.message, isRetriable: error.isUnreachable, at: now)
+            }
         }
     }
 

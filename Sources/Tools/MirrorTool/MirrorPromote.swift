@@ -171,9 +171,7 @@ struct MirrorPromote: ParsableCommand {
         _ comparison: MirrorComparison, _ faults: MirrorFaultStore, _ report: MirrorReport
     ) throws {
         if !acceptLoss, !force,
-            inventory.topics.contains(where: {
-                $0.state == .mirroring && ($0.has(.skipped) || $0.has(.missedTombstones))
-            })
+            inventory.topics.contains(where: { $0.state == .mirroring && $0.has(.skipped) })
         {
             showFaults(of: inventory, report)
             try requireNoProblems(report)
@@ -266,7 +264,7 @@ struct MirrorPromote: ParsableCommand {
         let starts = try [MirrorCopier.Side.source, .target].map {
             try MirrorCluster(link: link, side: $0).offsets(of: places, at: MirrorRequests.earliest)
         }
-        let short = try TargetStartCheck(link, store: faults).lackingRecords(
+        let short = try TargetStartCheck(link).lackingRecords(
             of: inventory.topics, source: starts[0], target: starts[1])
         for place in places where short.contains(place) {
             report.problem(

@@ -321,8 +321,9 @@ final class MirrorTopics {
             }
         }
         if due.isEmpty { return }
-        let confirmed = try losses.confirmDeletions(due.mapValues(\.offset), inventory)
-        for place in due.keys { due[place]?.offset = confirmed[place] ?? 0 }
+        let names = Set(due.keys.map(\.topic))
+        let limits = try losses.compare(inventory.topics.filter { names.contains($0.name) })
+        for (place, wanted) in due { due[place]?.offset = min(wanted.offset, limits[place] ?? 0) }
         due = due.filter { $1.offset > trimmed[$1.id]?[$0.partition] ?? 0 }
         if due.isEmpty { return }
         try target.retrying {

@@ -10,119 +10,71 @@ import Vocabulary
 
 /// Tells the records that the source has lost from those that it has deleted. Both only advance its log start offset.
 ///
-/// The target deletes only up to a partition's *confirmed* offset. That is the one which the source's leader reports, if
-/// the topic is still in the `LogGeneration` in which the logs were last compared, and otherwise 0. A record between
-/// that offset and the source's log start counts as lost, unless it is past its retention time.
-final class SourceLossCheck {
+/// Invariant: the target deletes a record only if the source was asked to delete it, or if it is past its retention time.
+/// Any other record before the source's log start is lost. A source that does not say what it was asked is followed.
+struct SourceLossCheck {
     typealias Topic = MirrorInventory.Topic
 
     private let source: MirrorCluster
     private let target: MirrorCluster
-    private let reports: SourceReports
     private let store: MirrorFaultStore
 
     init(_ link: MirrorLink, store: MirrorFaultStore) {
-        (source, target, self.store) = (
-            MirrorCluster(link: link, side: .source), MirrorCluster(link: link, side: .target), store
-        )
-        reports = SourceReports(source)
+        source = MirrorCluster(link: link, side: .source)
+        target = MirrorCluster(link: link, side: .target)
+        self.store = store
     }
 
-    /// Compares the topics that may have lost records, and updates their faults. Stores nothing yet.
+    /// Compares the topics, and updates their faults. Stores nothing yet.
     func review(_ inventory: inout MirrorInventory) throws {
         defer { inventory.updateFaults(from: store) }
-        let topics = inventory.topics.filter { $0.mirrored != nil }
-        let current: [String: LogGeneration?] = try reports.generations(of: topics.map(\.name))
-        let doubted = topics.filter { topic in
-            let generation: LogGeneration? = current[topic.name] ?? nil
-            // During a rolling upgrade, a leader may report a generation before this broker does.
-            if generation == nil, topic.sourceConfigs["remote.storage.enable"]?.value == "true" {
-                return true
-            }
-            return topic.has(.lostStart) || generation?.hasLostRecords == true
-                || !isCompared(topic, in: generation)
+        _ = try compare(inventory.topics.filter { $0.mirrored != nil })
+    }
+
+    /// - Returns: how far the target may delete. Omits the partitions without a leader.
+    func compare(_ topics: [Topic]) throws -> [TopicPartition: Int64] {
+        if topics.isEmpty { return [:] }
+        let views: [ClusterView] = try [source.metadata(), target.metadata()]
+        let led: [TopicPartition] = topics.flatMap { $0.places(in: $0.target) }.filter { place in
+            views.allSatisfy { $0[place]?.leader ?? .none != .none }
         }
-        if !doubted.isEmpty { try compare(doubted) }
-        try TargetStartCheck(source.link, store: store).run(on: topics)
-    }
-
-    /// - Parameter starts: log start offsets that were fetched before this call.
-    /// - Returns: how far they result from deletions. Omits the partitions without a leader.
-    func confirmDeletions(_ starts: [TopicPartition: Int64], _ inventory: MirrorInventory) throws
-        -> [TopicPartition: Int64]
-    {
-        if Canary.mirrorsLosses.isChosen { return starts }
-        let topics = Dictionary(uniqueKeysWithValues: inventory.topics.map { ($0.name, $0) })
-        var confirmed: [TopicPartition: Int64] = [:]
-        for (place, report) in try reports.fromLeaders(of: starts.keys.sorted()) {
-            guard let topic = topics[place.topic], !topic.has(.lostStart) else { continue }
-            confirmed[place] = min(starts[place] ?? 0, confirmedOffset(report, of: topic))
-        }
-        // Only its leader knows that a log has just lost segment files.
-        let doubted = Set(confirmed.filter { $1 < starts[$0] ?? 0 }.map(\.key.topic))
-        guard !doubted.isEmpty else { return confirmed }
-        for (place, start) in try compare(inventory.topics.filter { doubted.contains($0.name) }) {
-            confirmed[place] = min(starts[place] ?? 0, start)
-        }
-        return confirmed
-    }
-
-    private func isCompared(_ topic: Topic, in generation: LogGeneration?) -> Bool {
-        guard !Canary.mirrorsLosses.isChosen, let generation, let id = topic.target?.id else { return true }
-        return generation == store.generation(of: id)
-    }
-
-    private func confirmedOffset(_ report: SourceReports.Report, of topic: Topic) -> Int64 {
-        guard isCompared(topic, in: report.generation) else { return 0 }
-        if report.generation?.hasLostRecords == true, let offset = report.confirmedStart { return offset }
-        // The source may have forgotten a loss that the target has stored.
-        return topic.has(.lostStart) ? 0 : report.confirmedStart ?? .max
-    }
-
-    // MARK: - Comparing the logs
-
-    /// - Returns: the source's log start for each partition that has lost no unexpired record before it.
-    @discardableResult
-    private func compare(_ topics: [Topic]) throws -> [TopicPartition: Int64] {
-        var intact: [TopicPartition: Int64] = [:]
-        // The offsets show whatever the earlier generation has lost, and the later report confirms their deletions.
-        let before = try reports.fromLeaders(of: topics.flatMap { $0.places(in: $0.target) })
-        let targetView = try target.metadata()
-        let available = before.keys.filter { targetView[$0]?.leader ?? .none != .none }.sorted()
-        let atTarget = try target.bounds(of: available)
-        let atSource = try source.bounds(of: available)
-        let after = try reports.fromLeaders(of: available)
+        // In this order, a deletion or a copy in between cannot look like a loss.
+        let atTarget: [TopicPartition: Range<Int64>] = try target.bounds(of: led)
+        let atSource: [TopicPartition: Range<Int64>] = try source.bounds(of: led)
+        let deletions: [TopicPartition: Int64?] = try SourceReports(source).deletions(in: led)
+        let lacking: Set<TopicPartition> = try TargetStartCheck(source.link).lackingRecords(
+            of: topics, source: atSource.mapValues(\.lowerBound), target: atTarget.mapValues(\.lowerBound))
+        var deletable: [TopicPartition: Int64] = [:]
         for topic in topics {
-            let (places, mirrored) = (topic.places(in: topic.target), topic.mirrored!)
-            var lost: [Int32] = []
+            guard let mirrored = topic.mirrored else { continue }
+            let places: [TopicPartition] = topic.places(in: topic.target)
+            var lost: [TopicPartition] = []
             for place in places {
-                guard let own = atTarget[place], let other = atSource[place], let report = after[place] else {
-                    continue
-                }
-                let confirmed: Int64 = min(confirmedOffset(report, of: topic), other.lowerBound)
-                if try hasUnexpiredRecords(place, own.clamped(to: confirmed..<other.lowerBound), of: topic) {
-                    lost.append(place.partition)
-                } else {
-                    intact[place] = min(other.lowerBound, own.upperBound)
-                }
-                if other.upperBound < own.upperBound {
+                guard let own = atTarget[place], let other = atSource[place], let reported = deletions[place]
+                else { continue }
+                let asked: Int64 =
+                    Canary.mirrorsLosses.isChosen ? .max : reported ?? (topic.has(.lostStart) ? 0 : .max)
+                let unasked: Range<Int64> = min(asked, other.lowerBound)..<other.lowerBound
+                if try hasUnexpiredRecords(place, own.clamped(to: unasked), of: topic) { lost.append(place) }
+                deletable[place] =
+                    lost.last == place ? asked : min(other.lowerBound, max(asked, own.upperBound))
+                invariant(
+                    deletable[place]! <= other.lowerBound, "\(place) would lose records that its source has")
+                if reported != nil, other.upperBound < own.upperBound {
                     store.set(
                         MirrorFault(.lostEnd, partition: place.partition), isPresent: true,
                         in: mirrored.targetID)
                 }
             }
-            let isComplete = places.allSatisfy { after[$0] != nil }
-            if isComplete || !lost.isEmpty { store.set(.lostStart, partitions: lost, of: mirrored) }
-            let reported: [LogGeneration] = places.flatMap { [before[$0], after[$0]] }.compactMap {
-                $0?.generation
+            let isComplete: Bool = places.allSatisfy { deletable[$0] != nil }
+            let faults: [(MirrorFault.Kind, [TopicPartition])] = [
+                (.lostStart, lost), (.lacksStart, places.filter(lacking.contains)),
+            ]
+            for (kind, found) in faults where isComplete || !found.isEmpty {
+                store.set(kind, partitions: found.map(\.partition), of: mirrored)
             }
-            guard isComplete, lost.isEmpty, let generation = reported.first, generation.isSettled,
-                reported.allSatisfy({ $0 == generation }),
-                places.contains(where: { before[$0]?.generation != nil })
-            else { continue }
-            store.accept(generation, of: mirrored.targetID)
         }
-        return intact
+        return deletable
     }
 
     private func hasUnexpiredRecords(_ place: TopicPartition, _ offsets: Range<Int64>, of topic: Topic) throws

@@ -9,27 +9,11 @@ import Vocabulary
 struct TargetStartCheck {
     private let source: MirrorCluster
     private let target: MirrorCluster
-    private let store: MirrorFaultStore
 
-    init(_ link: MirrorLink, store: MirrorFaultStore) {
-        (source, target, self.store) = (
-            MirrorCluster(link: link, side: .source), MirrorCluster(link: link, side: .target), store
+    init(_ link: MirrorLink) {
+        (source, target) = (
+            MirrorCluster(link: link, side: .source), MirrorCluster(link: link, side: .target)
         )
-    }
-
-    func run(on topics: [MirrorInventory.Topic]) throws {
-        if topics.isEmpty { return }
-        // The target follows the source, so its offsets are read first.
-        let atTarget = try starts(of: topics.flatMap { $0.places(in: $0.target) }, target)
-        let atSource = try starts(of: atTarget.filter { $0.value > 0 }.keys.sorted(), source)
-        let lacking: Set<TopicPartition> = try lackingRecords(of: topics, source: atSource, target: atTarget)
-        for topic in topics {
-            let places: [TopicPartition] = topic.places(in: topic.target)
-            let short = places.filter(lacking.contains)
-            let isComplete: Bool = places.allSatisfy { atTarget[$0] == 0 || atSource[$0] != nil }
-            guard isComplete || !short.isEmpty, let mirrored = topic.mirrored else { continue }
-            store.set(.lacksStart, partitions: short.map(\.partition), of: mirrored)
-        }
     }
 
     /// Records beyond the retention time or size do not count, because each cluster deletes them at its own segment boundaries.
@@ -69,15 +53,5 @@ struct TargetStartCheck {
                 for (place, replica) in response.replicas { sizes[place] = replica.partitionSize }
             }
         }
-    }
-
-    /// Omits the partitions without a leader.
-    private func starts(of places: [TopicPartition], _ cluster: MirrorCluster) throws -> [TopicPartition:
-        Int64]
-    {
-        if places.isEmpty { return [:] }
-        let view: ClusterView = try cluster.metadata()
-        let led = places.filter { view[$0]?.leader ?? .none != .none }
-        return led.isEmpty ? [:] : try cluster.offsets(of: led, at: MirrorRequests.earliest)
     }
 }

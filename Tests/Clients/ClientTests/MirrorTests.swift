@@ -84,7 +84,7 @@ struct MirrorTests {
         copy.found(targetTail: response([1], end: 2), at: start)
         #expect(copy.fetchOffset == 1)
         fetch(response([7], end: 8), into: &copy, clock: clock)
-        #expect(copy.runs.map(\.end) == [8] && copy.takeWarnings().count == warnings)
+        #expect(copy.runs.map(\.end) == (warnings == 0 ? [8] : []) && copy.takeWarnings().count == warnings)
     }
 
     @Test(arguments: [(Int64(5500), false, 0), (9000, false, 1), (5500, true, 1)])
@@ -97,7 +97,7 @@ struct MirrorTests {
         copy.found(targetTail: gap, at: start)
         copy.found(targetTail: isRecordHidden ? gap : response([1], end: 3), at: start)
         fetch(response([7], end: 8), into: &copy, clock: clock)
-        #expect(copy.runs.map(\.end) == [8] && copy.takeWarnings().count == warnings)
+        #expect(copy.runs.map(\.end) == (warnings == 0 ? [8] : []) && copy.takeWarnings().count == warnings)
     }
 
     @Test(arguments: [(Int64(5000), 0), (12_000, 1)])
@@ -112,6 +112,22 @@ struct MirrorTests {
         }
         fetch(response([99], end: 100), into: &copy, clock: clock)
         #expect(copy.takeWarnings().count == warnings)
+    }
+
+    @Test(arguments: [false, true])
+    func `missed tombstones fill the gap, and a second search decides`(isKeyLeft: Bool) throws {
+        var (copy, found) = (copy(tombstoneRetentionMs: 5000), MirrorRun.Deletions())
+        resume(&copy)
+        fetch(response([7], end: 8), into: &copy, clock: 9000)
+        #expect(copy.awaitsSearch && copy.runs.isEmpty)
+        (found.keys, found.end) = ([[1], [2]], 8)
+        copy.searched(found, beganAt: Timestamp(milliseconds: 9000))
+        fetch(response([7], end: 8), into: &copy, clock: 9000)
+        let run = copy.written()
+        #expect(run.recordCount == 3 && run.end == 8 && copy.awaitsSearch && !copy.isCaughtUp)
+        found.keys = isKeyLeft ? [[1]] : []
+        copy.searched(found, beganAt: Timestamp(milliseconds: 9000))
+        #expect(copy.repair == (isKeyLeft ? .failed : .verified) && copy.isCaughtUp)
     }
 
     @Test func `a copy that has kept up is not warned of a gap in new records`() {

@@ -71,7 +71,7 @@ struct HandoverTests {
     }
 
     @Test mutating func `nobody hands over to a broker that shuts down`() throws {
-        for id: BrokerID in [1, 2, 3] { try shutDown(id) }
+        for id in [1, 2, 3] as [BrokerID] { try shutDown(id) }
         #expect(try (state.leader, state.nextLeader) == (1, .none))
     }
 

@@ -167,51 +167,31 @@ struct RemoteControllerTests {
             cluster.image.remote.uploadedPartitions.count == 1 && cluster.image.remote.schedule.marker == 9)
     }
 
-    @Test func `turning tiering on keeps the log generation, and turning it off never restores one`() throws {
-        var cluster = try Cluster.tiered()
-        try cluster.create(NewTopic(name: "t", assignments: [(0, [1, 2])]))
-        var seen: [LogGeneration] = []
-        for value in ["true", "false", "true", "false"] {
-            let change = ConfigAlteration(
-                resource: .topic("t"),
-                changes: [
-                    ("remote.storage.enable", .set, value), ("remote.log.delete.on.disable", .set, "true"),
-                ])
-            try cluster.run(.incrementalAlterConfigs([change], validateOnly: false))
-            if value == "true" { _ = try cluster.upload(to: 10, after: nil) }
-            seen.append(LogGeneration(ofTopic: "t", in: cluster.image))
-        }
-        #expect(seen[0] == .initial && seen[1] == seen[2] && Set(seen.map(\.description)).count == 3)
-    }
-
-    @Test func `a lost segment file changes the log generation of its topic alone`() throws {
-        var cluster = try Cluster.tiered()
-        for name in ["t", "other"] { try cluster.create(NewTopic(name: name, assignments: [(0, [1])])) }
-        let command = MetadataCommand.remote(.reportLoss(try cluster.key("t")))
-        try cluster.run(MetadataCommand(decoding: command.encode()))
-        #expect(LogGeneration(ofTopic: "t", in: cluster.image).hasLostRecords)
-        #expect(LogGeneration(ofTopic: "other", in: cluster.image) == .initial)
-    }
-
-    @Test func `a reset and a restore change a topic's log generation, and a trim does not`() throws {
+    @Test func `a trim is recorded as a deletion, unless it gives up lost records`() throws {
         var cluster = try Cluster.tiered()
         try cluster.createTiered()
         let key = try cluster.key("t")
-        func generation(_ topic: String = "t") -> LogGeneration {
-            LogGeneration(ofTopic: topic, in: cluster.image)
-        }
         try cluster.remote(.markStore(7))
-        let before = generation()
         _ = try cluster.upload(to: 10, after: nil)
         try cluster.remote(.trim(key, 0, start: 4))
-        #expect(generation() == before && before.isSettled)
+        #expect(cluster.image.remote.deletedUpTo(key) == 4)
         try cluster.remote(.resetStore(7))
-        try cluster.remote(.markStore(9))
-        #expect(!generation().isSettled)
-        try cluster.remote(.finishReupload(key, 0, manifest: nil))
-        #expect(generation() != before && generation().isSettled && generation("untiered") == .initial)
-        cluster.append([.remote(.source(RemoteSource(history: .zero, url: nil, point: nil)))])
-        #expect(generation("untiered") != .initial)
+        try cluster.remote(.trim(key, 0, start: 8))
+        #expect(cluster.image.remote[key]?.start == 8 && cluster.image.remote.deletedUpTo(key) == 4)
+    }
+
+    @Test func `a reported deletion never moves back, is in snapshots, and ends with its topic`() throws {
+        var cluster = try Cluster.tiered()
+        try cluster.create(NewTopic(name: "t", assignments: [(0, [1])]))
+        let key = try cluster.key("t")
+        for offset in [Offset(9), Offset(5)] {
+            try cluster.run(
+                MetadataCommand(decoding: MetadataCommand.remote(.reportDeletions([(key, offset)])).encode()))
+        }
+        #expect(ClusterImage(snapshot: cluster.image.snapshotRecords, at: 0).remote.deletedUpTo(key) == 9)
+        cluster.append([.topicDeleted(key.topic)])
+        try cluster.remote(.reportDeletions([(key: key, upTo: Offset(10))]))
+        #expect(cluster.image.remote.deletedUpTo(key) == 0)
     }
 
     @Test func `after a reset, the longest replica stays until the bucket has its records again`() throws {

@@ -36,6 +36,31 @@ def test_a_lost_segment_file_is_remembered_after_a_restart(new_cluster):
     assert LOST_START in mirror(source, standby, "--once", code=1) and bounds(standby, "t") == (0, 3)
 
 
+def test_retention_does_not_jump_a_segment_that_was_lost_before_an_earlier_start(new_cluster):
+    source, standby = new_cluster(1, {"log.retention.check.interval.ms": 200}).start(), new_cluster(1).start()
+    source.create("t", config=KEPT)
+    write_segments(source, 4)
+    mirror(source, standby, "--once")
+    source.stop()
+    sorted(source.servers[0].partition_directory("t").glob("*.log"))[1].unlink()
+    source.start().stop()
+    source.start().tool("topic", "alter", "t", "--config=retention.bytes=1400000")
+    eventually(lambda: bounds(source, "t") == (2, 4), 30)
+    assert LOST_START in mirror(source, standby, "--once", code=1) and bounds(standby, "t")[0] <= 1
+
+
+def test_a_trim_is_followed_after_a_kill_even_in_a_topic_that_has_had_a_loss(new_cluster):
+    source, standby = new_cluster(1).start(), new_cluster(1).start()
+    source.create("t", config=KEPT)
+    write_segments(source, 4)
+    lose_first_segment(source)
+    mirror(source, standby, "--once")
+    source.tool("topic", "trim", "t", "--before", 3, "--yes")
+    source.crash()
+    mirror(source.start(), standby, "--once")
+    assert bounds(standby, "t") == (3, 4)
+
+
 def test_a_later_leader_that_lacks_more_after_tiering_has_ended_deletes_nothing(new_cluster, tmp_path):
     source, standby = new_cluster(3, properties(f"file://{tmp_path}/bucket")), new_cluster(1).start()
     evicting = source.servers[1]
@@ -83,14 +108,14 @@ def test_deletions_are_followed_after_tiering_has_ended_without_a_loss(new_clust
     mirror(source, standby, "--once")
     assert bounds(standby, "t") == (5, 6)
 
-    # After a restart, the leader no longer knows why these records have gone.
+    # The metadata keeps the deletion through a restart.
     write_segments(source, 1)
     source.tool("topic", "alter", "t", "--config=retention.ms=3s")
     mirror(source, standby, "--once")
     eventually(lambda: bounds(source, "t") == (7, 7), 30)
     source.stop()
     mirror(source.start(), standby, "--once")
-    assert bounds(standby, "t")[0] >= 6 and not standby.values("t")[0]
+    assert bounds(standby, "t")[0] == 7 and not standby.values("t")[0]
 
 
 def test_acls_that_are_newer_than_the_restore_point_outlast_a_restore_that_the_mirror_misses(new_cluster, tmp_path):

@@ -343,13 +343,13 @@ def test_damage_is_shown_without_the_process_that_found_it(new_cluster):
     mirror(source, standby, "--once", code=1)
     source.crash()
 
-    expected = {"keyed": ["missed-tombstones:0", "unverified:0"], "outrun": ["skipped:0"]}
+    expected = {"keyed": ["unverified:0"], "outrun": ["skipped:0"]}
     assert {topic: row["faults"] for topic, row in status(standby).items()} == expected | {
         "recreated": ["source-replaced"]
     }
     for command in ["status"], ["promote", "--all", "--force"]:
         output = standby.tool("mirror", *command)
-        assert "warning: topic keyed (partition 0): the source may have removed tombstones" in output
+        assert "warning: topic keyed (partition 0): the copy was resumed" in output
         assert "warning: topic outrun (partition 0): the source removed records before they were copied" in output
     assert {topic: row["faults"] for topic, row in status(standby).items() if row["problem"]} == expected
     standby.tool("config", "unset", "--topic", "outrun", "mirror.faults")

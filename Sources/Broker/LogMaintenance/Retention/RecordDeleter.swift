@@ -155,12 +155,14 @@ package final class RecordDeleter: LoopService {
                     awaited.append(position)
                 }
             }
-            waits.add(
-                DeletionWaits.Wait(targets: deleted, deadline: deadline) { errors in
-                    for (index, error) in errors { outcomes[awaited[index]].error = error }
-                    completion(outcomes)
-                })
-            advance()
+            controller.reportDeletions(of: deleted.map(\.partition)) { [unowned self] in
+                waits.add(
+                    DeletionWaits.Wait(targets: deleted, deadline: deadline) { errors in
+                        for (index, error) in errors { outcomes[awaited[index]].error = error }
+                        completion(outcomes)
+                    })
+                advance()
+            }
         }
     }
 

@@ -36,8 +36,6 @@ package final class LostReplicas: LoopService {
     private var recreated: Set<TopicIDPartition> = []
     /// Their log directory was missing at the start.
     private var withoutDirectory: Set<TopicIDPartition> = []
-    /// They continue without a segment file. Until the controller has committed that.
-    private var withGaps: Set<TopicIDPartition> = []
     /// Corrupt followers.
     private var awaitingTurn: Set<ObjectIdentifier> = []
     private var reporter: LogReporter
@@ -115,7 +113,6 @@ package final class LostReplicas: LoopService {
 
     func logOpened(_ job: LogOpenJob, _ outcome: OpenedLog?) {
         guard let index = job.directory else { return }
-        if case .log(_, let report?) = outcome, !report.gapEnds.isEmpty { withGaps.insert(job.key) }
         let flaw = flaw(of: job, outcome)
         if let flaw {
             unreported.append(flaw)
@@ -204,9 +201,6 @@ package final class LostReplicas: LoopService {
     /// Runs after each registration. Each command waits for the one before, because a retry could be overtaken.
     @_optimize(none)
     package func reportLosses(completion: @escaping () -> Void) {
-        for key in withGaps.sorted() {
-            controller.submitWithRetry(.remote(.reportLoss(key))) { [unowned self] in withGaps.remove(key) }
-        }
         let (replicas, epoch) = (unreported, loop.brokerEpoch)
         if replicas.isEmpty { return completion() }
         let lost = replicas.map {

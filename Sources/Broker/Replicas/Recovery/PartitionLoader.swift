@@ -271,7 +271,6 @@ package final class PartitionLoader {
         case .log(let log, let report):
             if let report { summary.add(report, job.id) } else { summary.addMissing(job.id) }
             let partition = replica(job, log, highWatermark: job.highWatermark ?? 0, in: index)
-            partition.noteGaps(endingAt: report?.gapEnds ?? [])
             return partition
         case .closed(let log):
             summary.addClosed()

@@ -32,15 +32,15 @@ package enum RemoteCommand: Sendable {
     /// The leader lacks records that a `Reupload` needs.
     case electHolder(TopicIDPartition, LeaderEpoch)
     case finishReupload(TopicIDPartition, LeaderEpoch, manifest: ObjectName?)
-    /// A sole replica continues without a segment file. See `LogGeneration`.
-    case reportLoss(TopicIDPartition)
+    /// See `RemoteImage.deletedUpTo`. From level 23 on.
+    case reportDeletions([(key: TopicIDPartition, upTo: Offset)])
     /// A leader has all the records of that manifest, and uploads them again because `cleanup.policy` has changed.
     case restartBackup(TopicIDPartition, LeaderEpoch, manifest: ObjectName)
 
     private enum Kind: UInt64 {
         case commit = 1, trim, beginPoint, completePhase, failPoint, finishPoint, collected, restore,
             ownSources, markStore, resetStore, finishPartialPoint, reportStart, electHolder, finishReupload,
-            expire, commitPack, restartBackup, requestPoint
+            expire, commitPack, restartBackup, requestPoint, reportDeletions
     }
 
     @_optimize(none)
@@ -57,8 +57,12 @@ package enum RemoteCommand: Sendable {
             key.encode(to: &out)
             out.put(zigzag: epoch.value)
             out.put(zigzag: start.value)
-        // It has no kind of its own.
-        case .reportLoss(let key): Self.trim(key, .unknown, start: -1).encode(to: &out)
+        case .reportDeletions(let deletions):
+            out.put(type: Kind.reportDeletions)
+            out.put(deletions) { out, deletion in
+                deletion.key.encode(to: &out)
+                out.put(zigzag: deletion.upTo.value)
+            }
         case .expire(let key, let epoch, let start):
             out.put(type: Kind.expire)
             key.encode(to: &out)
@@ -134,9 +138,14 @@ package enum RemoteCommand: Sendable {
                 TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()),
                 previous: input.optional(ObjectName.init(from:)), RemoteLogState(from: &input))
         case .trim:
-            let (key, epoch) = try (TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()))
-            let start = Offset(try input.zigzag64())
-            self = start == -1 ? .reportLoss(key) : .trim(key, epoch, start: start)
+            self = try .trim(
+                TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()), start: Offset(input.zigzag64())
+            )
+        case .reportDeletions:
+            self = try .reportDeletions(
+                input.array { input throws(FieldError) in
+                    try (TopicIDPartition(from: &input), Offset(input.zigzag64()))
+                })
         case .expire:
             self = try .expire(
                 TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()), start: Offset(input.zigzag64())

@@ -9,30 +9,32 @@ package final class RemoteImage: Equatable, Sendable {
     package let sources: [RemoteSource]
     /// By series. The packs up to this metadata offset may hold deleted records, so every tail in them must be merged.
     package let erasedPacks: [Int64: Int64]
-    /// How often a topic has lost remote records or segment files. See `LogGeneration`.
-    package let lossCounts: [TopicID: Int64]
+    private let deletions: TreeDictionary<TopicIDPartition, Offset>
     private let defaultBackups: TreeSet<TopicID>
 
     init(
         logs: TreeDictionary<TopicIDPartition, RemoteLogState> = .init(),
         reuploads: TreeDictionary<TopicIDPartition, Reupload> = .init(),
         schedule: RestoreSchedule = RestoreSchedule(), sources: [RemoteSource] = [],
-        erasedPacks: [Int64: Int64] = [:], lossCounts: [TopicID: Int64] = [:],
+        erasedPacks: [Int64: Int64] = [:], deletions: TreeDictionary<TopicIDPartition, Offset> = .init(),
         defaultBackups: TreeSet<TopicID> = .init()
     ) {
         self.defaultBackups = defaultBackups
-        (self.erasedPacks, self.lossCounts) = (erasedPacks, lossCounts)
+        (self.erasedPacks, self.deletions) = (erasedPacks, deletions)
         (self.logs, self.reuploads, self.schedule, self.sources) = (logs, reuploads, schedule, sources)
     }
 
     @_optimize(none)
     package static func == (a: RemoteImage, b: RemoteImage) -> Bool {
         a.logs == b.logs && a.reuploads == b.reuploads && a.schedule == b.schedule && a.sources == b.sources
-            && a.erasedPacks == b.erasedPacks && a.lossCounts == b.lossCounts
+            && a.erasedPacks == b.erasedPacks && a.deletions == b.deletions
             && a.defaultBackups == b.defaultBackups
     }
 
     package subscript(key: TopicIDPartition) -> RemoteLogState? { logs.isEmpty ? nil : logs[key] }
+
+    /// The offset up to which retention or DeleteRecords has asked to delete, in any topic. A later log start means a loss.
+    package func deletedUpTo(_ key: TopicIDPartition) -> Offset { deletions[key] ?? 0 }
 
     package var hasLogs: Bool { !logs.isEmpty }
 
@@ -60,7 +62,7 @@ package final class RemoteImage: Equatable, Sendable {
         var records: [RemoteRecord] =
             logs.keys.sorted().map { .log($0, logs[$0]) } + sources.map { .source($0) }
         records += reuploadingPartitions.map { .reupload($0, reuploads[$0]) }
-        records += lossCounts.sorted { $0.key < $1.key }.map { .losses($0, count: $1) }
+        records += deletions.sorted { $0.key < $1.key }.map { .deleted($0, upTo: $1) }
         records += defaultBackups.sorted().map { .defaultBackup($0, isOn: true) }
         if schedule != RestoreSchedule() { records.append(.schedule(schedule)) }
         records += erasedPacks.sorted { $0.key < $1.key }.map {
@@ -71,11 +73,12 @@ package final class RemoteImage: Equatable, Sendable {
 
     func applying(_ record: RemoteRecord) -> RemoteImage {
         var (logs, reuploads, schedule, sources) = (logs, reuploads, schedule, sources)
-        var (erased, losses, backups) = (erasedPacks, lossCounts, defaultBackups)
+        var (erased, deletions, backups) = (erasedPacks, deletions, defaultBackups)
         switch record {
         case .defaultBackup(let topic, let isOn):
             if isOn { backups.insert(topic) } else { backups.remove(topic) }
-        case .losses(let topic, let count): losses[topic] = count
+        case .losses: break
+        case .deleted(let key, let offset): deletions[key] = offset
         case .erasedPacks(let range): erased.add(range)
         case .log(let key, let state):
             // Tiering was turned off.
@@ -94,25 +97,27 @@ package final class RemoteImage: Equatable, Sendable {
         }
         return RemoteImage(
             logs: logs, reuploads: reuploads, schedule: schedule, sources: sources, erasedPacks: erased,
-            lossCounts: losses, defaultBackups: backups)
+            deletions: deletions, defaultBackups: backups)
     }
 
     func removing(_ topic: TopicState) -> RemoteImage {
-        if logs.isEmpty, defaultBackups.isEmpty, schedule == RestoreSchedule() { return self }
+        if logs.isEmpty, deletions.isEmpty, defaultBackups.isEmpty, schedule == RestoreSchedule() {
+            return self
+        }
+        var deletions: TreeDictionary<TopicIDPartition, Offset> = deletions
         var (logs, reuploads, schedule, erased) = (logs, reuploads, schedule, erasedPacks)
         for index in 0...topic.partitionCount {
             let key = TopicIDPartition(topic: topic.id, partition: index)
-            (logs[key], reuploads[key]) = (nil, nil)
+            (logs[key], reuploads[key], deletions[key]) = (nil, nil, nil)
             erased.add(packs(of: key))
         }
-        var losses: [TopicID: Int64] = lossCounts
-        losses[topic.id] = nil
         var backups: TreeSet<TopicID> = defaultBackups
         backups.remove(topic.id)
-        schedule.deletions += 1
+        // Without a bucket, there is no schedule.
+        if hasLogs || !defaultBackups.isEmpty || schedule != RestoreSchedule() { schedule.deletions += 1 }
         return RemoteImage(
             logs: logs, reuploads: reuploads, schedule: schedule, sources: sources, erasedPacks: erased,
-            lossCounts: losses, defaultBackups: backups)
+            deletions: deletions, defaultBackups: backups)
     }
 
     /// Fails the attempt in progress if the record invalidates its offsets, or removes a broker that it needs.

@@ -25,13 +25,16 @@ package enum RemoteRecord: Hashable, Sendable {
     case reupload(TopicIDPartition, Reupload?)
     /// See `RemoteImage.erasedPacks`.
     case erasedPacks(PackRange)
-    /// See `RemoteImage.lossCounts`.
+    /// Levels 21 and 22 wrote it, and it has no effect.
     case losses(TopicID, count: Int64)
+    /// See `RemoteImage.deletedUpTo`. From level 23 on.
+    case deleted(TopicIDPartition, upTo: Offset)
     /// See `RemoteImage.isBackedUpByDefault`.
     case defaultBackup(TopicID, isOn: Bool)
 
     private enum Kind: UInt64 {
-        case log = 1, schedule, source, scheduleWithPartial, reupload, erasedPacks, losses, defaultBackup
+        case log = 1, schedule, source, scheduleWithPartial, reupload, erasedPacks, losses, defaultBackup,
+            deleted
     }
 
     func encode(to out: inout FieldWriter) {
@@ -58,6 +61,10 @@ package enum RemoteRecord: Hashable, Sendable {
             out.put(type: Kind.losses)
             out.put(topic)
             out.put(zigzag: count)
+        case .deleted(let key, let offset):
+            out.put(type: Kind.deleted)
+            key.encode(to: &out)
+            out.put(zigzag: offset.value)
         case .defaultBackup(let topic, let isOn):
             out.put(type: Kind.defaultBackup)
             out.put(topic)
@@ -84,6 +91,7 @@ package enum RemoteRecord: Hashable, Sendable {
         case .reupload:
             self = try .reupload(TopicIDPartition(from: &input), input.optional(Reupload.init(from:)))
         case .losses: self = try .losses(input.uuid(), count: input.zigzag64())
+        case .deleted: self = try .deleted(TopicIDPartition(from: &input), upTo: Offset(input.zigzag64()))
         case .defaultBackup: self = try .defaultBackup(input.uuid(), isOn: input.boolean())
         case .erasedPacks:
             self = try .erasedPacks(PackRange(series: input.zigzag64(), last: input.zigzag64()))

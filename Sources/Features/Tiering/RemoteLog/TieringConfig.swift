@@ -135,8 +135,7 @@ package enum TieringConfig: ConfigRules {
                 "The bucket was reset, and broker \(holder) may have the only copy of the oldest records of partition \(key.partition). Wait until it leads, or trim them."
             )
         }
-        return configs.image.lossRecords(for: isLossless ? reuploading : uploaded + reuploading)
-            + uploaded.map { .remote(.log($0, configs.image.remote[$0]?.withoutManifest)) }
+        return uploaded.map { .remote(.log($0, configs.image.remote[$0]?.withoutManifest)) }
             + reuploading.map { .remote(.reupload($0, nil)) }
     }
 

@@ -144,6 +144,9 @@ package struct RestorePlan {
                 }
             }
             records.append(.partitionCreated(key, state))
+            if case let offset = image.remote.deletedUpTo(key), offset > 0 {
+                records.append(.remote(.deleted(key, upTo: offset)))
+            }
             factor = max(factor, state.replicas.count)
             // Groups are located by the partition count, so an internal topic appears at once.
             if !topic.isInternal { add(exchange(&records, with: [])) }
