@@ -4,8 +4,9 @@ import pytest
 
 from Support.broker import eventually
 from Support.clients.librdkafka import Producer
-from Support.features.mirroring import QUIET, mirror, rows, status
+from Support.features.mirroring import mirror, rows, status
 
+QUIET = ("--quiet-for", "2s")
 EAGER = {"log.cleaner.backoff.ms": 100}
 COMPACTED = {
     "cleanup.policy": "compact", "segment.ms": "200", "delete.retention.ms": "500", "min.cleanable.dirty.ratio": "0.01",
