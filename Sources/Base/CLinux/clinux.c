@@ -302,6 +302,8 @@ void nt_keep_freed_memory(void) {
 
 void nt_limit_arenas(int count) {
     if (!getenv("MALLOC_ARENA_MAX")) mallopt(M_ARENA_MAX, count);
+    // Otherwise the threshold follows the largest freed block, and an arena keeps twice that.
+    mallopt(M_MMAP_THRESHOLD, 256 << 10);
 }
 
 void nt_release_freed_memory(void) { malloc_trim(0); }

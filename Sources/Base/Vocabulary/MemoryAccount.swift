@@ -10,6 +10,7 @@ package final class MemoryAccount: Sendable {
 
     package var bytes: Int { byteCount.load(ordering: .relaxed) }
     package var refusals: Int { refusalCount.load(ordering: .relaxed) }
+    package var freeBytes: Int { max(0, limit - bytes) }
     /// What is idle should be released early.
     package var isLow: Bool { bytes > limit / 2 }
 

@@ -2,18 +2,18 @@
 package struct MemoryBudget: Equatable, Sendable {
     /// The raw values are the labels of the metrics.
     package enum Purpose: String, CaseIterable, Sendable {
-        case producers, offsets, connections, requests, transactions, compaction, queues
+        case producers, offsets, connections, requests, responses, transactions, compaction, queues
         case groupMembers = "group_members"
         case remoteCache = "remote_cache"
         case shareState = "share_state"
         case writeBuffers = "write_buffers"
 
-        /// The shares leave a ninth for the program, its metadata and its smaller buffers.
+        /// The shares leave a twentieth for the program, its metadata and its smaller buffers.
         package var divisor: Int {
             switch self {
             case .producers: 6
             case .offsets, .connections, .requests: 8
-            case .groupMembers, .transactions, .compaction, .remoteCache: 16
+            case .responses, .groupMembers, .transactions, .compaction, .remoteCache: 16
             case .shareState, .queues, .writeBuffers: 32
             }
         }

@@ -30,7 +30,7 @@ package final class Broker: Sendable {
         config: BrokerConfig, clusterID: String, disks: [BrokerDisk], topology: Topology,
         quorum: QuorumShared = QuorumShared(), producerMemory: MemoryAccount = MemoryAccount()
     ) {
-        memory = MemoryMonitor(producers: producerMemory)
+        memory = MemoryMonitor(producers: producerMemory, budget: config.memoryBudget)
         if let tails = disks.first?.tails.budget { memory.add(.writeBuffers) { (tails.usedBytes, tails.bytesMax, 0) } }
         self.quorum = quorum
         quotas = QuotaBuckets(config.quotas)

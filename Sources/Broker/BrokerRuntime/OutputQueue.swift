@@ -1,6 +1,6 @@
 package import CommitLog
 package import Partitions
-import Vocabulary
+package import Vocabulary
 
 /// What a connection still has to send, in order: bytes and regions of files.
 ///
@@ -24,6 +24,9 @@ package final class OutputQueue {
     private var tail = 0  // First free byte, in storage.
     private var written = 0  // Bytes ever appended (regions aside).
     private var regions: [PlacedRegion] = []
+    /// Where a buffer above `keptCapacityMax` is counted.
+    package var account: MemoryAccount?
+    private var share: MemoryShare?
     private var regionsSent = 0  // Leading entries of `regions` that are done with.
 
     /// Bytes of memory that wait, regions aside.
@@ -137,6 +140,7 @@ package final class OutputQueue {
         if storage.count > keptCapacityMax {
             storage.deallocate()
             storage = UnsafeMutableRawBufferPointer(start: nil, count: 0)
+            share = nil
         }
     }
 
@@ -145,7 +149,11 @@ package final class OutputQueue {
         if live + count <= storage.count, head >= live {
             storage.baseAddress!.copyMemory(from: storage.baseAddress! + head, byteCount: live)
         } else {
-            let capacity = max(256, (live + count).nextPowerOf2)
+            let capacity = live == 0 && count > 1 << 20 ? count : max(256, (live + count).nextPowerOf2)
+            if capacity > keptCapacityMax, let account {
+                share = share ?? MemoryShare(of: account)
+                share?.set(capacity)
+            }
             let larger = UnsafeMutableRawBufferPointer.allocate(byteCount: capacity, alignment: 16)
             if live > 0 { larger.baseAddress!.copyMemory(from: storage.baseAddress! + head, byteCount: live) }
             storage.deallocate()

@@ -143,7 +143,8 @@ int64_t nt_raise_descriptor_limit(void);
 void nt_ignore_sigpipe(void);
 /// Keeps freed memory for the next allocation, also of large buffers, instead of mapping and unmapping it each time.
 void nt_keep_freed_memory(void);
-/// Limits the allocator's arenas, unless the environment does. Call it before threads start.
+/// Limits the allocator's arenas, unless the environment does, and unmaps large blocks when they are freed.
+/// Call it before threads start.
 void nt_limit_arenas(int count);
 /// Returns the heap's free pages to the system.
 void nt_release_freed_memory(void);

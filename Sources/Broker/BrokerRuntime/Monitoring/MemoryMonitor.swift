@@ -19,10 +19,14 @@ package final class MemoryMonitor: Sendable {
     private static let problemMs: Int64 = 60_000
 
     package let producers: MemoryAccount
+    /// The large buffers of client connections.
+    package let responses: MemoryAccount
     private let entries: Mutex<[Entry]> = Mutex([])
 
-    init(producers: MemoryAccount) {
+    init(producers: MemoryAccount, budget: MemoryBudget) {
         self.producers = producers
+        responses = MemoryAccount(limit: min(budget[.responses], 256 << 20))
+        add(.responses) { [responses] in (responses.bytes, responses.limit, 0) }
         add(
             .producers, producers,
             (

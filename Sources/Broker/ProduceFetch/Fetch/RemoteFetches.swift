@@ -28,6 +28,10 @@ struct RemoteFetches {
 
     let loop: LoopEnvironment
 
+    /// These records are copied into the response. Each takes a part of the memory that is left, so that clients which
+    /// do not read leave some for the others.
+    private var responseBytesMax: Int { loop.broker.memory.responses.freeBytes / 4 }
+
     /// Adds the partition's records or its error, or begins to load them.
     /// - Returns: whether there were records.
     func collect(
@@ -41,9 +45,16 @@ struct RemoteFetches {
             if let failure = wait.remote.failures[slot], failure.offset == entry.fetchOffset {
                 throw .store(failure.error)
             }
+            let room: Int = responseBytesMax - found.byteCount
+            if room <= 0, !minOneBatch { return false }
+            if room <= 0 {
+                found.recheckAt = Instant.earliest(
+                    found.recheckAt, loop.now.adding(milliseconds: RemoteIO.retryMs))
+                throw .pending
+            }
             let remote = try reader(of: entry, objects)
             let batches = try remote.batches(
-                from: entry.fetchOffset, maxBytes: maxBytes,
+                from: entry.fetchOffset, maxBytes: min(maxBytes, room),
                 stepBytes: min(Int(entry.maxBytes), wait.maxBytes), minOneBatch: minOneBatch,
                 tellsAborted: wait.isolation == .readCommitted)
             (part.records, part.read.aborted) = (batches.pieces, batches.aborted)
@@ -101,7 +112,7 @@ struct RemoteFetches {
         var isAdmitted = true
         for item in items where !wait.remote.loading.contains(item) {
             // Partitions that the response has no room for load on a later request.
-            if item.hasRecords, wait.remote.loadingBytes > wait.maxBytes { continue }
+            if item.hasRecords, wait.remote.loadingBytes > min(wait.maxBytes, responseBytesMax) { continue }
             let isLoading = loop.remote.load(item) {
                 [weak wait, unowned loop, offset = wait.set[slot].fetchOffset] loaded in
                 guard let wait, !wait.isComplete else { return }

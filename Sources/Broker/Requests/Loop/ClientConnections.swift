@@ -16,7 +16,7 @@ package final class ClientConnections {
 
     package init(loop: LoopEnvironment) {
         self.loop = loop
-        unread = UnreadAnswers(loop.broker.config)
+        unread = UnreadAnswers(loop.broker)
         authenticator = ClientAuthenticator(loop: loop)
         quotas = QuotaEnforcer(loop: loop)
     }
@@ -93,6 +93,7 @@ package final class ClientConnections {
     private func add(listener: String, address: String) -> BrokerConnection {
         let connection = loop.makeConnection(listener: listener, address: address, isOutbound: false)
         connection.outputMax = Self.outputBytesMax
+        connection.output.account = loop.broker.memory.responses
         connection.usage.openedAt = loop.now
         connections[connection.id] = connection
         return connection

@@ -9,11 +9,11 @@ struct BufferPool: ~Copyable {
     private var pooled: [[UnsafeMutableRawBufferPointer]] = Array(repeating: [], count: classCount)
     private var pooledBytes = 0
     private var takenSinceTrim = false
+    var pooledBytesMax = 16 << 20
 
     private static var smallMax: Int { 64 << 10 }
     private static var classCount: Int { 5 }  // 128 KiB ... 2 MiB
     private static var pooledMax: Int { 2 << 20 }
-    private static var pooledBytesMax: Int { 16 << 20 }
 
     /// - Returns: at least `count` bytes; nil when the system gives no more address space.
     mutating func take(_ count: Int) -> UnsafeMutableRawBufferPointer? {
@@ -30,7 +30,7 @@ struct BufferPool: ~Copyable {
 
     mutating func give(_ buffer: UnsafeMutableRawBufferPointer) {
         if buffer.count <= Self.smallMax { return buffer.deallocate() }
-        guard buffer.count <= Self.pooledMax, pooledBytes + buffer.count <= Self.pooledBytesMax else {
+        guard buffer.count <= Self.pooledMax, pooledBytes + buffer.count <= pooledBytesMax else {
             munmap(buffer.baseAddress!, buffer.count)
             return
         }

@@ -79,6 +79,7 @@ final class LoopThread<Logic: LoopLogic> {
         epoll = nt_epoll_create()
         if epoll < 0 { fatalError("epoll: \(String(cString: strerror(errno)))") }
         dialer = Dialer(context: context, mailbox: mailbox, epoll: epoll)
+        pool.pooledBytesMax = settings.memoryBudget.scaled(pool.pooledBytesMax)
         watch(mailbox.descriptor, Self.mailboxWord, events: NT_READABLE | NT_EDGE_TRIGGERED)
         if !listeners.isEmpty { acceptor = Acceptor(listeners) }
         watched.set(listeners: listeners.map(\.descriptor))
