@@ -195,7 +195,7 @@ let modules: [Module] = [
     Module("Tools/schemagen", kind: .program, optimize: .off, uses: "SchemaGenerator"),
     Module("Tools/simulate", kind: .program, optimize: .off, uses: "ArgumentParser CSingleThread Simulation SystemCalls Vocabulary"),
 
-    Module("Simulation", optimize: .size, uses: "Admin Assembly Authentication BackupAdmin BalancePlanner Balancing BalancingAdmin BrokerCore BrokerRuntime Client ClientSessions CommitLog Configuration Controller Coordinators CoreProperties Cryptography HashTreeCollections JSONValues Messages Metadata MetadataLog MirrorCopy MirrorTool Partitions PlacementAdmin Ports Quorum Records RemoteLog RemoteReads Replicas Requests SetupRules ShareAPIs SimulatedDisk Tiering Vocabulary Wire ZooKeeper"),
+    Module("Simulation", optimize: .size, uses: "Admin Assembly Authentication BackupAdmin BalancePlanner Balancing BalancingAdmin BrokerCore BrokerRuntime Client ClientSessions CommitLog Configuration Controller Coordinators CoreProperties Cryptography HashTreeCollections JSONValues Journal Messages Metadata MetadataLog MirrorCopy MirrorTool Partitions PlacementAdmin Ports Quorum Records RemoteLog RemoteReads Replicas Requests SetupRules ShareAPIs SimulatedDisk Tiering Vocabulary Wire ZooKeeper"),
 ]
 
 let tests: [Module] = [

@@ -161,6 +161,7 @@ package final class Cluster {
             topics?.checkInSyncReplicas()
             topics?.topicOperator.settleSwitches(isFinal: false)
             for node in nodes where !mayPreallocate { world.check("broker \(node.number)") { () throws(Violation) in try ReservationBound.check(node) } }
+            for node in nodes { world.check("broker \(node.number)") { () throws(Violation) in try node.checkWriteBudgets() } }
             features.look(at: self)
             progress?.check()
             onInspect?()

@@ -203,6 +203,8 @@ package enum Canary: UInt8, CaseIterable, Sendable {
     case releasesKeyInBackoff = 102
     /// A new partition leader does not rebuild the order by key.
     case forgetsKeyOrder = 103
+    /// Bytes still count against the write budget after their fsync.
+    case keepsSyncedBytes = 104
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

@@ -56,6 +56,8 @@ package struct BrokerConfig: Sendable, SettingSource {
     package var tailWriteIntervalMs: Int64
     /// A smaller backlog is not worth an fsync of its own. Only the simulator, whose records are tiny, lowers this.
     package var fsyncBytesMin: Int = 32 << 10
+    /// What a disk is taken to write until it has shown more.
+    package var diskBytesPerSecondMin: Int = 16_000_000
     /// Nil: every request is allowed.
     package var authorizer: (any Authorizer)?
     package var security: SecuritySettings = SecuritySettings()

@@ -29,7 +29,7 @@ package final class BrokerDisk: Sendable {
     package let unopenable = UnopenableLogs()
     package let journalSyncs = JournalSyncTimes()
     package let fsyncs = FsyncActivity()
-    package let writeBudget = WriteBudget()
+    package let writeBudget: WriteBudget
     /// Its leader replicas that have begun to wait for followers.
     package let awaitingCommit = ChangeList()
     /// Its partitions whose files must be synced before the journal may let go of what it has.
@@ -40,14 +40,13 @@ package final class BrokerDisk: Sendable {
     private let availableBytes = Atomic<Int64>(.max)
     private let spareBytesMin = Atomic<Int64>(0)
     private let cachedBytes = Atomic<Int>(0)
-    private let syncCount = Atomic<Int64>(0)
-    private let syncNanoseconds = Atomic<Int64>(0)
-    private let syncsUnderWay = Atomic<Int64>(0)
 
     package init(
         disk: any Disk, directoryID: UUID128, journal: Journal? = nil, savedTails: SavedTails? = nil, tailBudget: TailBudget? = nil,
-        closedLogs: ClosedLogTable? = nil, space: ReservedSpace? = nil, isOnlyDirectory: Bool = false
+        closedLogs: ClosedLogTable? = nil, space: ReservedSpace? = nil, isOnlyDirectory: Bool = false,
+        writeBudget: WriteBudget = WriteBudget()
     ) {
+        self.writeBudget = writeBudget
         self.isOnlyDirectory = isOnlyDirectory
         preallocations = Preallocations(space)
         self.closedLogs = closedLogs
@@ -95,20 +94,9 @@ package final class BrokerDisk: Sendable {
         return old >> 23 != new >> 23
     }
 
-    package func syncBegins() { syncsUnderWay.add(1, ordering: .relaxed) }
-
-    /// A sync that somebody waited for took so long.
-    package func synced(within nanoseconds: Int64) {
-        syncsUnderWay.subtract(1, ordering: .relaxed)
-        syncCount.add(1, ordering: .relaxed)
-        syncNanoseconds.add(nanoseconds, ordering: .relaxed)
-    }
-
-    /// How long syncs took on average since the last call; nil: there was none. `.max`: some are under way, and none has ended.
-    package func takeSyncTime() -> Int64? {
-        let (count, nanoseconds) = (syncCount.exchange(0, ordering: .relaxed), syncNanoseconds.exchange(0, ordering: .relaxed))
-        if count > 0 { return nanoseconds / count }
-        return syncsUnderWay.load(ordering: .relaxed) > 0 ? .max : nil
+    /// See `WriteBudget.isFull`.
+    package func holdsWrites(isCached: Bool) -> Bool {
+        writeBudget.isFull(journalBytes: journal?.undurableBytes ?? 0, isCached: isCached) && standing != .offline
     }
 
     /// - Returns: false when nothing changed: it stands so already, or is offline for good.

@@ -6,6 +6,8 @@ extension Partition {
     /// Whether a write should wait, because the replica is about to switch its directory or its role.
     package var isPausingWrites: Bool { withState { !$0.blocks.isDisjoint(with: .pausing) && !$0.isOffline } }
 
+    package var isWriteCached: Bool { withState { $0.writeCaching } }
+
     /// Whether the metadata names this broker as the leader, but the replica has not been told yet.
     package func isAboutToLead(on broker: BrokerID, in image: ClusterImage) -> Bool {
         guard let state = image.partitions[key], state.leader == broker else { return false }

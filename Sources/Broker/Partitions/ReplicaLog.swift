@@ -28,11 +28,14 @@ struct ReplicaLog {
     private(set) var isSyncing: Bool = false
     private var writeCaching: Bool
     private var owesCheckpoint: Bool = false
+    private var owesFlush: Bool = false
     private var choice: JournalChoice = JournalChoice()
     /// A commit waits for the last append to become durable.
     private var delaysCommits: Bool = false
     private var isPreallocationListed: Bool = false
     private var unsyncedBytes: Int = 0
+    /// This log's part of `WriteBudget.syncingBytes`: what the fsync in flight covers, and what has arrived since.
+    private var syncingBytes: Int = 0
 
     init(_ log: Log?, closed: ClosedLog? = nil, writeCaching: Bool) {
         (self.log, self.closed, self.writeCaching) = (log, closed, writeCaching)
@@ -65,6 +68,7 @@ struct ReplicaLog {
 
     mutating func detach(from partition: Partition, leaving closed: ClosedLog? = nil) {
         (log, self.closed) = (nil, closed)
+        setSyncingBytes(0, on: partition.disk)
         updatePreallocation(of: partition)
     }
 
@@ -228,8 +232,12 @@ struct ReplicaLog {
         }
         // A replica that was catching up may lead now, and its earlier records still need an fsync.
         if write != nil, isContinuous { return true }
-        if write == nil { unsyncedBytes += Int(max(0, log.sizeBytes - before.bytes)) }
-        if writeCaching, disk.isFlushDue(afterCaching: byteCount) { unsyncedBytes = Self.unsyncedBytesMax }
+        if write == nil {
+            let added = Int(max(0, log.sizeBytes - before.bytes))
+            unsyncedBytes += added
+            if isSyncing { setSyncingBytes(syncingBytes + added, on: disk) }
+        }
+        if writeCaching, disk.isFlushDue(afterCaching: byteCount) { owesFlush = true }
         if delaysCommits, choice.isBypassing {
             result.awaitsRound = !isSyncing
             return true
@@ -282,6 +290,7 @@ struct ReplicaLog {
         _ sync: LogSync, of partition: Partition, nextIn loop: LoopID, hasRounds: Bool = true
     ) -> Partition.Synced {
         isSyncing = false
+        if !Canary.keepsSyncedBytes.isChosen { setSyncingBytes(0, on: partition.disk) }
         choice.syncEnded(arrivedBytes: unsyncedBytes, partition.disk.writeBudget)
         detachIfOffline(partition)
         var synced = Partition.Synced()
@@ -305,11 +314,17 @@ struct ReplicaLog {
         return synced
     }
 
+    private mutating func setSyncingBytes(_ count: Int, on disk: BrokerDisk) {
+        if count != syncingBytes {
+            disk.writeBudget.changeSyncing(by: count - exchange(&syncingBytes, with: count))
+        }
+    }
+
     /// - Parameter isAwaited: a loop waits for records that are not in the journal.
     private mutating func nextSync(of partition: Partition, _ loop: LoopID, isAwaited: Bool) throws(DiskError)
         -> SyncRequest?
     {
-        let isDue = isAwaited || owesCheckpoint || unsyncedBytes >= Self.unsyncedBytesMax
+        let isDue = isAwaited || owesCheckpoint || owesFlush || unsyncedBytes >= Self.unsyncedBytesMax
         guard isDue, !isSyncing, let log else { return nil }
         defer { owesCheckpoint = false }
         var sync: LogSync?
@@ -321,7 +336,8 @@ struct ReplicaLog {
         guard var sync else { return nil }
         sync.delaysCommits = isAwaited && delaysCommits && loop != .control
         choice.syncBegan(covering: unsyncedBytes)
-        (isSyncing, unsyncedBytes) = (true, 0)
+        setSyncingBytes(unsyncedBytes, on: partition.disk)
+        (isSyncing, unsyncedBytes, owesFlush) = (true, 0, false)
         return SyncRequest(
             disk: partition.disk.disk, targets: sync.targets, owner: .partition(partition, sync), loop: loop)
     }

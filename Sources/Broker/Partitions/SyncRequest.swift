@@ -87,10 +87,10 @@ extension SyncOwner {
     package func begins() {
         switch self {
         case .journal(let disk, _):
-            disk.syncBegins()
+            disk.writeBudget.commitBegan()
             disk.fsyncs.began()
         case .partition(let partition, let sync):
-            if partition.disk.isMeasuredByFileSyncs { partition.disk.syncBegins() }
+            if partition.disk.isMeasuredByFileSyncs { partition.disk.writeBudget.commitBegan() }
             if sync.delaysCommits { partition.disk.fsyncs.began() }
         case .journalGrowth, .metadataLog, .snapshot: break
         }
@@ -100,11 +100,11 @@ extension SyncOwner {
     package func took(_ nanoseconds: Int64, inPool: Bool = false) {
         switch self {
         case .journal(let disk, _):
-            disk.synced(within: nanoseconds)
+            disk.writeBudget.commitEnded(after: nanoseconds)
             disk.fsyncs.ended(afterMs: nanoseconds / 1_000_000)
             disk.journalSyncs.record(nanoseconds: nanoseconds, inPool: inPool)
         case .partition(let partition, let sync):
-            if partition.disk.isMeasuredByFileSyncs { partition.disk.synced(within: nanoseconds) }
+            if partition.disk.isMeasuredByFileSyncs { partition.disk.writeBudget.commitEnded(after: nanoseconds) }
             if sync.delaysCommits { partition.disk.fsyncs.ended(afterMs: nanoseconds / 1_000_000) }
         case .journalGrowth, .metadataLog, .snapshot: break
         }

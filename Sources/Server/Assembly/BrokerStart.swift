@@ -104,7 +104,8 @@ package struct BrokerStart: Sendable {
                             disk: disk, directoryID: directory.identity.directoryID, journal: journal,
                             savedTails: directory.checkpoints.savedTails, tailBudget: tailBudget,
                             closedLogs: ClosedLogTable(disk: disk, checkpoints: directory.checkpoints),
-                            space: directory.checkpoints.space, isOnlyDirectory: disks.count == 1),
+                            space: directory.checkpoints.space, isOnlyDirectory: disks.count == 1,
+                            writeBudget: WriteBudget(bytesPerSecondMin: config.diskBytesPerSecondMin)),
                         directory: directory, failure: nil, isMetadataOnly: isMetadataOnly))
             } catch {
                 if let error = fatal(error) { throw error }

@@ -3,6 +3,7 @@ import BrokerCore
 import BrokerRuntime
 import CommitLog
 import Coordinators
+import Journal
 import Metadata
 import Partitions
 import Quorum
@@ -81,6 +82,8 @@ enum SimulatedBroker {
         // So small that it is gone round often.
         config.journalBytesMax = 256 << 10
         config.fsyncBytesMin = 0
+        // Every third broker holds producers back.
+        if node.number % 3 == 0 { config.diskBytesPerSecondMin = 2000 }
         // Every second broker exhausts its budget.
         config.tailBytesMax = node.number % 2 == 0 ? 16 << 10 : 256 << 10
         config.properties = ["log.scrub.interval.ms": "1500", "log.dir.slow.sync.ms": "100"]
@@ -185,6 +188,7 @@ enum SimulatedBroker {
         booted.shareStateBytes = { Int(features[QueuesFeature.self].metrics.memory.bytes) }
         booted.stateBytes = { broker.memory.stateBytes }
         booted.tailBytes = { broker.disks.first?.tails.budget.usedBytes ?? 0 }
+        booted.syncingBytes = { broker.disks.reduce(0) { $0 + ($1.standing == .offline ? 0 : $1.writeBudget.syncingBytes) } }
         booted.closedLogCount = { broker.metrics.control.closedLogs }
         booted.committedRecordsTruncated = { broker.metrics.byLoop.reduce(0) { $0 + $1.counters.committedRecordsTruncated } }
         return booted

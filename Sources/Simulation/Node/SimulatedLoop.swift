@@ -71,6 +71,7 @@ package struct BootedBroker {
     /// Whether its metadata log has yet to catch up with a leader's.
     var isCatchingUp: () -> Bool = { false }
     var hasHandedOver: () -> Bool = { true }
+    var syncingBytes: () -> Int = { 0 }
     var closedLogCount: () -> Int = { 0 }
     var stateBytes: () -> Int = { 0 }
     var tailBytes: () -> Int = { 0 }

@@ -117,6 +117,11 @@ package final class SimulatedNode {
     /// It runs without one of its disks, or takes no part in the quorum for that.
     /// The appended bytes that are not in their files yet. Nil while no process runs.
     var tailBytes: Int? { booted?.tailBytes() }
+    private var budgetCheck: WriteBudgetCheck = WriteBudgetCheck()
+    func checkWriteBudgets() throws(Violation) {
+        let isIdle: Bool = state == .running && pending.isEmpty && hungDisks.isEmpty
+        try budgetCheck.check(syncingBytes: booted?.syncingBytes() ?? 0, syncs: isIdle ? nextSync : nil, at: world.now)
+    }
     package var hasLostDisk: Bool { probe?.failureReason != nil || booted?.hasLostDisk() ?? false }
     package var place: Place { .broker(number) }
     /// 2026-01-01, give or take the skew.

@@ -33,8 +33,12 @@ package struct DeviceEstimate: Sendable {
     /// The highest `rates.bytes` of the last second.
     private(set) var peakBytes: Double = 0
     package private(set) var limits: Rates = Rates()
-    /// Of a write that does not queue.
-    package private(set) var latencyMs: Double?
+    /// Of a write that does not queue. The kernel's figure serves only until the broker has timed one.
+    package var latencyMs: Double? { timedLatencyMs ?? countedLatencyMs }
+    private var timedLatencyMs: Double?
+    private var countedLatencyMs: Double?
+    /// The mean of the last sample's commits. See `CommitTimes.meanMs`.
+    private(set) var commitMs: Double?
     /// The mean latency of the last sample's writes.
     package private(set) var writeMs: Double = 0
     /// The recent share of time in which writes queued at one of the limits.
@@ -44,7 +48,7 @@ package struct DeviceEstimate: Sendable {
     /// They have done so in the last minute while operations were spare, which leaves no doubt about the bandwidth.
     private(set) var isBandwidthProven: Bool = false
     private var proofExpiry: Instant = Instant(nanoseconds: .min)
-    private var last: (counters: DeviceCounters, time: Instant)?
+    private var last: (counters: DeviceCounters, commits: CommitTimes, time: Instant)?
     private var recent: [Rates] = [Rates()]
     private var queuedSamples: Int = 0
     private var limitExpiry: Instant = Instant(nanoseconds: .min)
@@ -74,19 +78,27 @@ package struct DeviceEstimate: Sendable {
         limits.bytes / max(limits.operations, 2000 / (latencyMs ?? 1))
     }
 
-    /// - Parameters:
-    ///   - roundMs: fsyncs are paced, and come in bursts at this interval. A shorter queue is then no sign of a limit.
-    ///   - isPaced: background work keeps the rate below the estimate, which must not follow it down.
+    /// - Parameter roundMs: fsyncs are paced, and come in bursts at this interval. A shorter queue is then no sign of a limit.
     mutating func add(
-        _ counters: DeviceCounters, at now: Instant, roundMs: Double = 0, isPaced: Bool = false
+        _ counters: DeviceCounters, _ commits: CommitTimes = CommitTimes(), at now: Instant,
+        roundMs: Double = 0
     ) {
-        defer { last = (counters, now) }
+        defer { last = (counters, commits, now) }
+        commitMs = commits.meanMs(since: last?.commits ?? CommitTimes())
+        if let shortest = commits.shortestMs {
+            let isPartlyIdle: Bool =
+                last.map { 2 * (commits.totalMs - $0.commits.totalMs) < Double(now - $0.time) / 1e6 } == true
+            timedLatencyMs = Self.following(timedLatencyMs, shortest, mayRise: isPartlyIdle)
+        }
         let before: DeviceCounters = last?.counters ?? DeviceCounters()
         let (writes, totalMs) = (counters.writes - before.writes, counters.writeMs - before.writeMs)
         // The kernel's times wrap at 32 bits.
         guard writes >= 0, totalMs >= 0, counters.bytes >= before.bytes else { return }
         // They are also rounded down.
-        if writes > 0 { latencyMs = min(latencyMs ?? .infinity, Double(totalMs + 1) / Double(writes)) }
+        if writes > 0 {
+            countedLatencyMs = Self.following(
+                countedLatencyMs, Double(totalMs + 1) / Double(writes), mayRise: false)
+        }
         guard let elapsedMs = last.map({ Double(now - $0.time) / 1e6 }), elapsedMs > 0 else { return }
         writeMs = Double(totalMs) / Double(max(1, writes))
         let new = Rates(
@@ -98,12 +110,12 @@ package struct DeviceEstimate: Sendable {
         let isQueued: Bool =
             writeMs > max(1.5 * (latencyMs ?? 0) + transferMs, Self.toleratedMs, roundMs * 0.5)
         queuedSamples = isQueued ? queuedSamples + 1 : 0
-        // A volume can become permanently slower. That shows while it is idle for part of the time.
-        if let old = latencyMs, !isQueued, Double(totalMs) < elapsedMs, writeMs > old {
-            latencyMs = old + (min(writeMs, 2 * old) - old) / 32
+        if writes > 0, writeMs > countedLatencyMs ?? 0 {
+            countedLatencyMs = Self.following(
+                countedLatencyMs, writeMs, mayRise: !isQueued && Double(totalMs) < elapsedMs)
         }
         add(new)
-        if isQueueing, !isPaced || excessMs > 0 { lowerLimits(at: now) }
+        if isQueueing { lowerLimits(at: now) }
         // Rounds keep the operations below the estimate, so nothing else would correct one that is too low.
         if isQueueing || roundMs == 0 { operationsExpiry = now.adding(milliseconds: Self.proofLifeMs) }
         if now >= operationsExpiry, rates.operations > 0.75 * limits.operations {
@@ -116,12 +128,18 @@ package struct DeviceEstimate: Sendable {
         saturation += ((isAtLimit ? 1 : 0) - saturation) * min(1, elapsedMs / Self.saturationMs)
     }
 
+    /// The lowest time, except that a volume can become permanently slower. That shows while it is partly idle.
+    private static func following(_ old: Double?, _ new: Double, mayRise: Bool) -> Double {
+        guard let old, new > old else { return new }
+        return mayRise ? old + (min(new, 2 * old) - old) / 32 : old
+    }
+
     private mutating func add(_ new: Rates) {
         let old: Rates = exchange(&lastRates, with: new)
         rates = Rates(bytes: (old.bytes + new.bytes) / 2, operations: (old.operations + new.operations) / 2)
         recent = recent.suffix(Self.peakSamples) + [new]
         peakBytes = zip(recent, recent.dropFirst()).map { ($0.bytes + $1.bytes) / 2 }.max() ?? 0
-        // A volume allows short bursts above its limits. Paced work would never correct an estimate that is too high.
+        // A volume allows short bursts above its limits.
         let sustained: ArraySlice<Rates> = recent.suffix(isBandwidthProven ? Self.sustainedSamples : 2)
         limits.bytes = max(limits.bytes, sustained.map(\.bytes).min() ?? 0)
         limits.operations = max(limits.operations, sustained.map(\.operations).min() ?? 0)

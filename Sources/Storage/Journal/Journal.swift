@@ -82,7 +82,7 @@ package final class Journal: Sendable {
         /// How many of `underWay` are not started.
         var unstarted = 0
         var groupCommit = GroupCommit()
-        var pacer = IOPacer()
+        var writtenBytes: Int64 = 0
         var isAbandoned = false
 
         var isFillingDue: Bool {
@@ -189,10 +189,18 @@ package final class Journal: Sendable {
             if state.isGrowthDue(settings) || state.isRoundDue(size: state.cannotGrow ? state.ring.end : state.size.bytes) {
                 now.insert(.space)
             }
+            let waiting: Int = state.isAbandoned ? 0 : state.underWay.reduce(state.filling.count) { $0 + $1.buffer.count }
+            undurable.store(waiting, ordering: .relaxed)
             if now.rawValue != due.load(ordering: .relaxed) { due.store(now.rawValue, ordering: .sequentiallyConsistent) }
             return result
         }
     }
+
+    private let undurable: Atomic<Int> = Atomic(0)
+
+    /// What it has taken and not written yet.
+    package var undurableBytes: Int { undurable.load(ordering: .relaxed) }
+    package var writtenBytes: Int64 { state.withLock { $0.writtenBytes } }
 
     private func isDue(_ work: Due) -> Bool { Due(rawValue: due.load(ordering: .sequentiallyConsistent)).contains(work) }
 
@@ -219,7 +227,6 @@ package final class Journal: Sendable {
             space = state.filling.reserve(more)
             state.entries += UInt64(entries.count)
             state.waiting |= waiter
-            state.pacer.appended(more)
             return (state.filling, state.number)
         }
         guard let reserved else { return nil }
@@ -233,10 +240,7 @@ package final class Journal: Sendable {
 
     /// Batches went to their files alone.
     package func went(besides byteCount: Int) {
-        update { state in
-            state.besides += Int64(byteCount)
-            state.pacer.appended(byteCount)
-        }
+        update { $0.besides += Int64(byteCount) }
     }
 
     // MARK: - Writing
@@ -275,13 +279,13 @@ package final class Journal: Sendable {
                 state.underWay[index].isDone = true
                 if let start, let now {
                     state.groupCommit.writeEnded(after: now - start, overlapped: state.underWay[index].overlaps)
-                    state.pacer.writeEnded(began: start, now: now)
                     state.size.wrote(JournalFormat.roundedUp(state.underWay[index].buffer.count), at: now)
                 }
                 var waiting: UInt64 = 0
                 while !state.underWay.isEmpty, state.underWay[0].isDone {
                     let first = state.underWay.removeFirst()
                     state.durable = first.number
+                    state.writtenBytes += Int64(first.buffer.count)
                     waiting |= first.waiting
                     state.keep(first.buffer)
                 }
@@ -305,11 +309,6 @@ package final class Journal: Sendable {
     package var isAbandoned: Bool { state.withLock { $0.isAbandoned } }
 
     // MARK: - Background I/O
-
-    /// Nil while the journal is idle.
-    package func activePacer(at now: Instant) -> IOPacer? { state.withLock { $0.pacer.isJournalActive(at: now) ? $0.pacer : nil } }
-
-    package func pace(_ change: (inout IOPacer) -> Void) { state.withLock { change(&$0.pacer) } }
 
     /// Whether a round of fsyncs can afford to pause: at its present rate, it ends before another eighth of the journal is used.
     /// - Parameter progress: from 0 to 1.

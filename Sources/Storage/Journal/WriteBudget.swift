@@ -2,7 +2,10 @@ package import Ports
 import Synchronization
 package import Vocabulary
 
-/// Shares a log directory's `WritePlan` among its partitions. One thread updates it, and any may draw on it.
+/// What may use a log directory's device, and when. One thread updates it, and any may draw on it.
+///
+/// Invariant: no kind of writer can queue more than the device writes in a second or two. A producer that waits for its
+/// fsync has `pipelineBytes`, the others wait while the directory `isFull`, and the rest draws on a `BackgroundPace`.
 ///
 /// The fields are read one by one. A mix of two plans can only make a partition choose the dearer way for a moment.
 package final class WriteBudget: Sendable {
@@ -10,10 +13,20 @@ package final class WriteBudget: Sendable {
         var device: DeviceEstimate = DeviceEstimate()
         var probe: BandwidthProbe = BandwidthProbe()
         var rounds: RoundPace = RoundPace()
+        var lastCommitAt: Instant?
     }
+
+    /// Until the device has shown more.
+    private let bytesPerSecondMin: Double
 
     private let state: Mutex<State> = Mutex(State())
     private let background: Mutex<BackgroundPace> = Mutex(BackgroundPace())
+    private let commits: Mutex<CommitTimes> = Mutex(CommitTimes())
+    /// The bytes of the partitions that have an fsync in flight, and those that have left that state.
+    private let syncing: Atomic<Int> = Atomic(0)
+    private let synced: Atomic<Int> = Atomic(0)
+    private let window: Atomic<Int>
+    private let cachedWindow: Atomic<Int>
     private let currentPeriod: Atomic<Int> = Atomic(0)
     private let large: Atomic<Int> = Atomic(WritePlan.cpuBytes)
     private let returning: Atomic<Int> = Atomic(WritePlan.cpuBytes / 3)
@@ -27,7 +40,15 @@ package final class WriteBudget: Sendable {
     private let highestRate: Atomic<Int> = Atomic(0)
     private let lastHighestRate: Atomic<Int> = Atomic(0)
 
-    package init() {}
+    package init(bytesPerSecondMin: Int = 16_000_000) {
+        self.bytesPerSecondMin = Double(bytesPerSecondMin)
+        window = Atomic(bytesPerSecondMin)
+        cachedWindow = Atomic(2 * bytesPerSecondMin)
+    }
+
+    package var commitTimes: CommitTimes { commits.withLock { $0 } }
+    package var syncingBytes: Int { syncing.load(ordering: .relaxed) }
+    package var delaysCommits: Bool { background.withLock { $0.delaysCommits } }
 
     package var device: DeviceEstimate { state.withLock { $0.device } }
     package var largeBytes: Int { large.load(ordering: .relaxed) }
@@ -39,30 +60,68 @@ package final class WriteBudget: Sendable {
     var smallBytes: Int { small.load(ordering: .relaxed) }
     var period: Int { currentPeriod.load(ordering: .relaxed) }
 
+    /// Whether a write that does not wait for its fsync must wait before its append.
+    /// - Parameter isCached: its topic has `write.caching`, whose fsyncs are large and rare.
+    package func isFull(journalBytes: Int, isCached: Bool) -> Bool {
+        syncingBytes + journalBytes
+            > (isCached ? cachedWindow.load(ordering: .relaxed) : window.load(ordering: .relaxed))
+    }
+
+    /// Without recent commits, background work has nothing to yield to.
+    package func hasCommits(at now: Instant) -> Bool {
+        commitTimes.shortestMs != nil
+            || state.withLock { $0.lastCommitAt }.map { now.milliseconds(since: $0) < 1000 } == true
+    }
+
+    package func commitBegan() { commits.withLock { $0.began() } }
+
+    package func commitEnded(after nanoseconds: Int64) {
+        commits.withLock { $0.ended(afterMs: Double(nanoseconds) / 1e6) }
+    }
+
+    package func changeSyncing(by byteCount: Int) {
+        let total: Int = syncing.add(byteCount, ordering: .relaxed).newValue
+        invariant(total >= 0, "\(total) bytes await an fsync")
+        if byteCount < 0 { synced.wrappingSubtract(byteCount, ordering: .relaxed) }
+    }
+
     /// Begins a period. Call it every `WritePlan.periodMs` while the device is busy.
-    /// - Parameter smallBytesMin: see `WritePlan`. Nil only measures the device, for a journal on another one.
-    package func update(_ counters: DeviceCounters, at now: Instant, smallBytesMin: Int?) {
+    /// - Parameters:
+    ///   - counters: nil if the kernel has none. The broker's own writes then stand in, with `journalBytes` so far.
+    ///   - smallBytesMin: see `WritePlan`. Nil only measures the device, for a journal on another one.
+    package func update(
+        _ counters: DeviceCounters?, journalBytes: Int64 = 0, at now: Instant, smallBytesMin: Int?
+    ) {
         let fsyncsPerSecond =
             Double(fsyncs.exchange(0, ordering: .relaxed)) * 1000 / Double(WritePlan.periodMs)
-        let isPaced: Bool = background.withLock { $0.isRunning && $0.bytesPerSecond != nil }
+        let times: CommitTimes = commits.withLock { times in
+            defer { times.shortestMs = nil }
+            return times
+        }
+        let own = DeviceCounters(
+            bytes: journalBytes + Int64(synced.load(ordering: .relaxed)), operations: times.count,
+            writes: times.count,
+            writeMs: Int64(times.totalMs))
+        let smallBytesMin: Int? = counters == nil ? nil : smallBytesMin
         let (device, probe, roundMs) = state.withLock { state in
-            state.device.add(counters, at: now, roundMs: state.rounds.roundMs, isPaced: isPaced)
+            state.device.add(counters ?? own, times, at: now, roundMs: state.rounds.roundMs)
+            if state.device.commitMs != nil { state.lastCommitAt = now }
             if smallBytesMin != nil { state.rounds.update(state.device, fsyncsPerSecond: fsyncsPerSecond) }
             return (state.device, state.probe.advance(state.device), state.rounds.roundMs)
         }
         round.store(Int64(roundMs.rounded()), ordering: .relaxed)
-        let pipelineSeconds: Double = device.knowsLimits ? 0.1 : 1
-        pipeline.store(
-            device.isSlow ? Int(pipelineSeconds * max(device.limits.bytes, 16e6)) : 0, ordering: .relaxed)
-        let (hasBackground, isHeldBack): (Bool, Bool) = background.withLock {
-            $0.update(device, isProbing: probe != .idle, at: now)
-            return ($0.isRunning, $0.isHeldBack)
+        // Once writes queue, every other commit waits behind all that is admitted.
+        let second: Double = max(device.limits.bytes, bytesPerSecondMin)
+        let admitted = Int(device.knowsLimits ? second / 10 : second)
+        window.store(admitted, ordering: .relaxed)
+        cachedWindow.store(Int(2 * second), ordering: .relaxed)
+        pipeline.store(device.isSlow ? admitted : 0, ordering: .relaxed)
+        let isHeldBack: Bool = background.withLock {
+            $0.update(device, at: now)
+            return $0.isHeldBack
         }
         guard let smallBytesMin else { return }
-        // Background work takes all that a probe offers.
-        let plan = WritePlan(
-            device, probe: hasBackground && probe == .starting ? .holding : probe, hasRounds: roundMs > 0,
-            smallBytesMin: smallBytesMin)
+        let plan = WritePlan(device, probe: probe, hasRounds: roundMs > 0, smallBytesMin: smallBytesMin)
         large.store(plan.largeBytes, ordering: .relaxed)
         returning.store(plan.returnBytes, ordering: .relaxed)
         small.store(plan.smallBytes, ordering: .relaxed)
@@ -75,8 +134,11 @@ package final class WriteBudget: Sendable {
     }
 
     /// See `BackgroundPace` for these three.
-    package func takeBackground(_ byteCount: Int, at now: Instant) -> BackgroundPace.Pause? {
-        background.withLock { $0.take(byteCount, at: now) }
+    package func takeBackground(_ byteCount: Int, at now: Instant) -> BackgroundPace.Pause {
+        let pause: BackgroundPace.Pause = background.withLock { $0.take(byteCount, at: now) }
+        // The page cache takes a replica's writes even while the device is stalled.
+        guard isFull(journalBytes: 0, isCached: true) else { return pause }
+        return BackgroundPace.Pause(until: now.adding(milliseconds: WritePlan.periodMs), stepBytes: 0)
     }
 
     package func reserveRead(_ byteCount: Int, at now: Instant) -> Instant {

@@ -166,6 +166,22 @@ def test_a_deep_pipeline_is_not_read_faster_than_the_volume_writes(make_broker):
         producer.purge()
 
 
+@pytest.mark.parametrize("acks, config", [(1, {}), (0, {}), ("all", {"write_caching": "true"})])
+def test_a_producer_that_does_not_wait_for_the_disk_is_slowed_to_it(make_broker, acks, config):
+    with broker_on_volume(make_broker, "xfs") as (broker, volume):
+        create_topic(broker.bootstrap, "flood", partitions=PARTITIONS, **config)
+        errors, baseline, ahead = [], volume.usage().written_bytes, [0]
+        producer = Producer({"bootstrap.servers": broker.bootstrap, "acks": acks, "retries": 0})
+        for number in range(2000):
+            producer.produce("flood", bytes(100_000), partition=number % PARTITIONS,
+                             on_delivery=lambda error, _: errors.append(error))
+        while producer.flush(0.05):
+            accepted = sum(path.stat().st_size for path in broker.log_dirs[0].glob("flood-*/*.log"))
+            ahead.append(accepted - (volume.usage().written_bytes - baseline))
+        assert set(errors) == {None}
+        assert max(ahead) < 5 * NARROW.bytes_per_second
+
+
 @pytest.mark.parametrize("absence", ["pause", "restart"])
 def test_a_returning_replica_copies_no_faster_than_its_volume_writes(new_cluster, absence):
     def copied():

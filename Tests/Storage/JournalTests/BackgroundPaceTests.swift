@@ -4,87 +4,101 @@ import Vocabulary
 
 @testable import Journal
 
-struct BackgroundPaceTests {
-    /// Work that takes what it is allowed, beside 60 MB/s of other traffic on a device that serves 131 MB/s.
-    @Test func `a backlog gets the spare bandwidth, and leaves no queue`() {
-        let budget = WriteBudget()
-        var counters = DeviceCounters(bytes: 0, operations: 100, writes: 100, writeMs: 120)
-        var (queued, freeAt) = (0.0, Instant(nanoseconds: 0))
-        var (taken, longestQueue) = (0, 0.0)
-        for ms in Int64(0)..<20_000 {
-            let now = Instant(nanoseconds: ms * 1_000_000)
-            if now >= freeAt {
-                freeAt = budget.takeBackground(500_000, at: now)?.until ?? now
-                queued += 500_000
-                if ms >= 10_000 { taken += 500_000 }
-            }
-            let served = min(131_000, queued + 60_000)
-            queued += 60_000 - served
-            if ms >= 10_000 { longestQueue = max(longestQueue, queued) }
-            counters.bytes += Int64(served)
-            (counters.operations, counters.writes) = (counters.operations + 1, counters.writes + 1)
-            counters.writeMs += 1 + Int64(queued / 131_000)
-            if ms % 100 == 0 { budget.update(counters, at: now, smallBytesMin: 0) }
-        }
-        #expect(taken / 10 > 50_000_000)
-        #expect(longestQueue / 131_000 < 30)
-    }
+/// A device with one queue, a producer with 5 MB in flight, and background work that takes what it is allowed.
+private struct LoadedDevice {
+    let budget = WriteBudget()
+    var bytesPerMs = 131_000.0
+    var latencyMs = 1.2
+    /// Nil: there is no producer.
+    var producedPerMs: Double? = 60_000
+    var hasBacklog = true
+    /// False: the kernel counts in ticks, and reports no time for short writes.
+    var countsTime = true
+    private var counters = DeviceCounters()
+    private var (ms, queued, freeAt) = (Int64(0), 0.0, Instant(nanoseconds: 0))
+    private var (written, producerQueued) = (0.0, 0.0)
+    /// It ends when the device has written what was queued before it.
+    private var commit: (beganMs: Int64, written: Double)?
 
-    /// Work that takes what it is allowed for some periods. Returns its rate in the last.
-    private func lastRate(periods: Int64, unqueuedMs: Double) -> Double {
-        let budget = WriteBudget()
-        var counters = DeviceCounters(bytes: 0, operations: 100, writes: 100, writeMs: 70)
-        var (queued, freeAt, taken) = (0.0, Instant(nanoseconds: 0), 0.0)
-        for period in 0..<periods {
-            budget.update(counters, at: Instant(nanoseconds: period * 100_000_000), smallBytesMin: 0)
-            taken = 0
-            for ms in period * 100..<period * 100 + 100 where ms * 1_000_000 >= freeAt.nanoseconds {
-                let now = Instant(nanoseconds: ms * 1_000_000)
-                freeAt = budget.takeBackground(200_000, at: now)?.until ?? now
+    /// Returns the background rate and the longest commit.
+    @discardableResult
+    mutating func run(seconds: Int64) -> (rate: Double, commitMs: Double) {
+        var (taken, longest) = (0.0, 0.0)
+        for _ in 0..<seconds * 1000 {
+            ms += 1
+            let now = Instant(nanoseconds: ms * 1_000_000)
+            if hasBacklog, now >= freeAt {
+                freeAt = budget.takeBackground(200_000, at: now).until
+                queued += 200_000
                 taken += 200_000
             }
-            queued += taken
-            let writes = Int64(min(queued, 13_100_000) / 262_144)
-            queued = max(0, queued - 13_100_000)
-            counters.add(writes: writes, bytes: 262_144, ms: unqueuedMs + queued / 131_000)
+            let produced = min(producedPerMs ?? 0, 5_000_000 - producerQueued)
+            queued += produced
+            let served = min(bytesPerMs, queued)
+            producerQueued = (producerQueued + produced) * (1 - served / max(1, queued))
+            (queued, written) = (queued - served, written + served)
+            let writeMs = latencyMs + queued / bytesPerMs
+            if let commit, written >= commit.written, Double(ms - commit.beganMs) >= latencyMs.rounded(.down)
+            {
+                let duration = max(latencyMs, Double(ms - commit.beganMs))
+                budget.commitEnded(after: Int64(duration * 1e6))
+                (longest, self.commit) = (max(longest, duration), nil)
+            }
+            if commit == nil, producedPerMs != nil {
+                budget.commitBegan()
+                commit = (ms, written + queued)
+            }
+            if served > 0 { counters.add(writes: 1, bytes: Int64(served), ms: countsTime ? writeMs : 0) }
+            if ms % 100 == 0 { budget.update(counters, at: now, smallBytesMin: 0) }
         }
-        return taken * 10
+        return (taken / Double(seconds), longest)
+    }
+}
+
+struct BackgroundPaceTests {
+    @Test(arguments: [true, false])
+    func `a backlog gets the spare bandwidth, and leaves a short queue`(countsTime: Bool) {
+        var device = LoadedDevice()
+        device.countsTime = countsTime
+        device.run(seconds: 5)
+        let (rate, commitMs) = device.run(seconds: 10)
+        #expect(rate > 55e6 && commitMs < 40)
+        #expect(device.budget.device.isSlow)
+    }
+
+    @Test(arguments: [nil, 1000.0])
+    func `the rate recovers within seconds of a slow spell`(producedPerMs: Double?) {
+        var device = LoadedDevice()
+        device.producedPerMs = producedPerMs
+        device.run(seconds: 5)
+        device.bytesPerMs = 6000
+        device.run(seconds: 10)
+        device.bytesPerMs = 131_000
+        device.run(seconds: 5)
+        #expect(device.run(seconds: 5).rate > 100e6)
     }
 
     @Test(arguments: [1.0, 2.5, 4, 8])
-    func `large writes that are slow without a queue do not throttle it`(ms: Double) {
-        #expect(lastRate(periods: 1200, unqueuedMs: ms) > 105e6)
+    func `writes that are slow without a queue do not throttle it`(ms: Double) {
+        var device = LoadedDevice()
+        (device.latencyMs, device.producedPerMs) = (ms, 1000)
+        device.run(seconds: 10)
+        #expect(device.run(seconds: 10).rate > 105e6)
     }
 
-    @Test func `work that does not end claims more of the bandwidth`() {
-        var (pace, device) = (BackgroundPace(), DeviceEstimate())
-        var counters = DeviceCounters(bytes: 0, operations: 100, writes: 100, writeMs: 120)
-        var extraRates: [Double] = []
-        for period in Int64(0)..<1500 {
-            let now = Instant(nanoseconds: period * 100_000_000)
-            // It takes half of the bandwidth, and other traffic takes the rest of the target.
-            let isQueued = period % 200 < 5
-            counters.add(writes: 100, bytes: isQueued ? 100_000 : 89_000, ms: isQueued ? 20 : 1.2)
-            _ = pace.take(5_000_000, at: now)
-            device.add(counters, at: now, isPaced: true)
-            pace.update(device, isProbing: false, at: now)
-            if period == 30 || period == 1300 { extraRates.append(pace.bytesPerSecond! - 50e6) }
-        }
-        #expect(extraRates[0] <= 0 && extraRates[1] > 0)
+    @Test func `on a device that stays busy, the work still gets a share`() {
+        var device = LoadedDevice()
+        device.producedPerMs = 140_000
+        device.run(seconds: 10)
+        #expect((10e6...100e6).contains(device.run(seconds: 10).rate))
     }
 
-    @Test(arguments: [false, true])
-    func `on a device that stays busy, a replica's share rises, and a consumer's does not`(isReplica: Bool) {
-        var (pace, device) = (BackgroundPace(), DeviceEstimate())
-        var counters = DeviceCounters(bytes: 0, operations: 100, writes: 100, writeMs: 120)
-        for period in Int64(0)..<1500 {
-            let (now, step) = (Instant(nanoseconds: period * 100_000_000), Int(pace.bytesPerSecond ?? 0) / 10)
-            if isReplica { _ = pace.take(step, at: now) } else { pace.didRead(step, reserved: 0, at: now) }
-            device.add(counters, at: now, isPaced: true)
-            counters.add(writes: 100, bytes: 100_000, ms: 100)
-            pace.update(device, isProbing: false, at: now)
-        }
-        #expect(abs(pace.bytesPerSecond! - (isReplica ? 50e6 : 12.5e6)) < 1e6)
+    @Test func `a stalled device does not speed it up`() {
+        var device = LoadedDevice()
+        device.run(seconds: 5)
+        device.bytesPerMs = 1
+        device.run(seconds: 3)
+        #expect(device.run(seconds: 1).rate < 10e6)
     }
 
     @Test(arguments: [false, true], [2, 12])
@@ -102,31 +116,28 @@ struct BackgroundPaceTests {
         #expect(budget.takeReturn(rate: 500_000) == (!hasBacklog && lullPeriods > 10))
     }
 
-    @Test func `a stalled device does not speed it up`() {
-        var (pace, device) = (BackgroundPace(), DeviceEstimate())
-        var counters = DeviceCounters(bytes: 0, operations: 100, writes: 100, writeMs: 120)
-        for period in Int64(0)..<40 {
-            let now = Instant(nanoseconds: period * 100_000_000)
-            if period < 10 { counters.add(writes: 100, bytes: 100_000, ms: 20) }
-            _ = pace.take(Int(pace.bytesPerSecond ?? 0) / 10, at: now)
-            device.add(counters, at: now, isPaced: true)
-            pace.update(device, isProbing: false, at: now)
-        }
-        #expect(pace.bytesPerSecond! < 130e6)
-    }
-
-    @Test func `on a slow device it starts slowly, and reads take turns`() {
+    @Test func `reads take turns`() {
         let (budget, now) = (WriteBudget(), Instant(nanoseconds: 0))
-        budget.update(
-            DeviceCounters(bytes: 0, operations: 100, writes: 100, writeMs: 120), at: now, smallBytesMin: 0)
-        let turns = (0..<3).map { _ in budget.reserveRead(1_600_000, at: now).milliseconds(since: now) }
+        let turns = (0..<3).map { _ in budget.reserveRead(3_200_000, at: now).milliseconds(since: now) }
         #expect(turns == [0, 80, 180])
         // The page cache had the last.
-        budget.didRead(0, reserved: 1_600_000, at: now)
+        budget.didRead(0, reserved: 3_200_000, at: now)
         #expect(budget.reserveRead(0, at: now).milliseconds(since: now) == 180)
     }
 
-    @Test func `it is not paused on a device without counters`() {
-        #expect(WriteBudget().takeBackground(1 << 30, at: Instant(nanoseconds: 0)) == nil)
+    @Test func `writers that do not wait may be ahead by a second, and by less once writes queue`() {
+        var device = LoadedDevice()
+        (device.hasBacklog, device.producedPerMs) = (false, 100_000)
+        device.run(seconds: 2)
+        let budget = device.budget
+        budget.changeSyncing(by: 60_000_000)
+        #expect(!budget.isFull(journalBytes: 0, isCached: false))
+        #expect(budget.isFull(journalBytes: 60_000_000, isCached: false))
+        device.producedPerMs = 200_000
+        device.run(seconds: 2)
+        #expect(budget.isFull(journalBytes: 0, isCached: false))
+        #expect(!budget.isFull(journalBytes: 0, isCached: true))
+        budget.changeSyncing(by: -60_000_000)
+        #expect(!budget.isFull(journalBytes: 0, isCached: false))
     }
 }

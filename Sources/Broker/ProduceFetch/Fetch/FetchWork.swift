@@ -67,36 +67,32 @@ final class FetchWork: Work, @unchecked Sendable {
         loop.post(nextTurn.mail(()))
     }
 
-    /// A consumer's reads yield to the journal after each slice, until the request's deadline. A follower's never do.
+    /// While the directory has commits, a consumer's slices take turns in its background budget. A follower's never do.
     private func run(on loop: LoopEnvironment, in place: WorkPlace, for wait: FetchWait, completion: @escaping () -> Void) {
-        let disk = lookUps[outcomes.count].partition.disk
-        let pacer: IOPacer? = wait.set.follower == nil ? disk.journal?.activePacer(at: loop.now) : nil
-        let mayWait: Bool = !wait.isHurried && loop.now < wait.deadline
-        // Only prefetched reads are counted exactly.
-        let hasBudget: Bool = disk.writeBudget.device.isSlow
-        if hasBudget, pacer != nil, !mayWait, hasRecords { bytesLeft = 0 }
-        guard let pacer, let journal = disk.journal, hasBudget ? bytesLeft > 0 : mayWait else {
+        let budget: WriteBudget = lookUps[outcomes.count].partition.disk.writeBudget
+        let isPaced: Bool = wait.set.follower == nil && budget.hasCommits(at: loop.now)
+        if isPaced, hasRecords, wait.isHurried || loop.now >= wait.deadline { bytesLeft = 0 }
+        guard isPaced, bytesLeft > 0 else {
             sliceEnd = .min
             return loop.work.run(self, in: place, for: wait.connection) { [self, unowned loop] in
                 if exchange(&prefetchedBytes, with: 0) > 0 { wait.noteCacheMiss(at: loop.now) }
                 completion()
             }
         }
-        let reserved: Int = hasBudget ? Self.sliceBytes : 0
         let readSlice = { [self, unowned loop] in
-            let (began, bytesBefore) = (loop.now, bytesLeft)
+            let bytesBefore: Int = bytesLeft
             sliceEnd = bytesLeft - Self.sliceBytes
-            journal.pace { $0.stepBegan(at: began) }
             loop.work.run(self, in: place, for: wait.connection) { [self, unowned loop] in
-                journal.pace { $0.stepEnded(began: began, now: loop.now, readBytes: bytesBefore - bytesLeft) }
-                if prefetchedBytes > 0 { wait.noteCacheMiss(at: loop.now) }
-                disk.writeBudget.didRead(exchange(&prefetchedBytes, with: 0), reserved: reserved, at: loop.now)
+                let prefetched: Int = exchange(&prefetchedBytes, with: 0)
+                if prefetched > 0 { wait.noteCacheMiss(at: loop.now) }
+                // Only a prefetch tells what came from the disk.
+                budget.didRead(budget.device.isSlow ? prefetched : bytesBefore - bytesLeft, reserved: Self.sliceBytes, at: loop.now)
                 outcomes.count < lookUps.count ? run(on: loop, in: place, for: wait, completion: completion) : completion()
             }
         }
-        // A turn of the budget may come after the deadline, or a short `fetch.max.wait.ms` would escape it.
-        let start: Instant? = hasBudget ? disk.writeBudget.reserveRead(reserved, at: loop.now) : pacer.readPauseEnd(at: loop.now).map { min($0, wait.deadline) }
-        guard let start, start > loop.now else { return readSlice() }
+        // A turn may come after the deadline, or a short `fetch.max.wait.ms` would escape the budget.
+        let start: Instant = budget.reserveRead(Self.sliceBytes, at: loop.now)
+        guard start > loop.now else { return readSlice() }
         loop.timers.schedule(at: start, readSlice)
     }
 }

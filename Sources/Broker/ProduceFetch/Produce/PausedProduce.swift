@@ -4,7 +4,8 @@ import Partitions
 import Requests
 import Vocabulary
 
-/// Holds a Produce request while its partitions switch log directories or leaders, so that the producer need not back off.
+/// Holds a Produce request while its partitions switch log directories or leaders, so that the producer need not back off,
+/// or while their disk is behind a producer that does not wait for it.
 /// The connection's later requests wait too, which keeps their order and limits the memory.
 final class PausedProduce {
     private static let waitMaxMs: Int64 = 2000
@@ -20,6 +21,12 @@ final class PausedProduce {
     static func waits(for partition: Partition, acks: Int16, on loop: LoopEnvironment) -> Bool {
         acks == 0 && partition.isAboutToLead(on: loop.nodeID, in: loop.topology.image)
             || partition.isPausingWrites
+            || outrunsDisk(partition, acks: acks, isCached: partition.isWriteCached) && partition.isLed
+    }
+
+    @inline(__always)
+    static func outrunsDisk(_ partition: Partition, acks: Int16, isCached: Bool) -> Bool {
+        (acks != -1 || isCached) && partition.disk.holdsWrites(isCached: isCached)
     }
 
     init(

@@ -55,7 +55,7 @@ package final class ProduceHandler: InPlaceHandler {
     private let codecs: CodecScratch = CodecScratch()
     private let schemas: any ProduceValidator
     private var staging: ProduceStaging = ProduceStaging()
-    /// Those for whose log move or handover the request being staged is postponed.
+    /// Those for whose log move, handover or disk the request being staged is postponed.
     private var pausedPartitions: [TopicIDPartition] = []
     private var inflationLeft: Int = ProduceHandler.burstInflationMax
     private var verification: (topologyVersion: UInt64, isEnabled: Bool) = (.max, true)
@@ -329,7 +329,9 @@ package final class ProduceHandler: InPlaceHandler {
         if topic.config.writeCaching { pending.results[result].isWriteCached = true }
         // A client at the wrong broker must learn that first, whatever the state of this disk.
         let inSyncMin: Int = pending.acks == -1 ? topic.config.minInSyncReplicas : 0
-        if partition.refusalToWrite(inSyncMin: inSyncMin) != nil {
+        if partition.refusalToWrite(inSyncMin: inSyncMin) != nil
+            || PausedProduce.outrunsDisk(partition, acks: pending.acks, isCached: topic.config.writeCaching)
+        {
             if partition.tier.isRestoring, loop.remote.hasLostDownloads {
                 return reject(ExpiredLease.code, ExpiredLease.message)
             }

@@ -22,10 +22,11 @@ final class DeviceMonitor {
     }
 
     func tick() {
-        guard !isScheduled, disk.standing != .offline, let counters = disk.disk.deviceCounters else { return }
+        guard !isScheduled, disk.standing != .offline else { return }
         let sharesDevice: Bool = disk.journal?.disk === disk.disk
         disk.writeBudget.update(
-            counters, at: loop.now, smallBytesMin: sharesDevice ? loop.broker.config.fsyncBytesMin : nil)
+            disk.disk.deviceCounters, journalBytes: sharesDevice ? disk.journal?.writtenBytes ?? 0 : 0,
+            at: loop.now, smallBytesMin: sharesDevice ? loop.broker.config.fsyncBytesMin : nil)
         let device: DeviceEstimate = disk.writeBudget.device
         guard device.isQueueing || device.rates.bytes >= Self.busyBytesPerSecond || loop.now < startEnd else {
             return

@@ -3,6 +3,7 @@ import CommitLog
 import Configuration
 import CoreProperties
 import HashTreeCollections
+import Journal
 import Metadata
 package import Partitions
 package import Ports
@@ -165,12 +166,12 @@ package final class DiskMonitor {
         let limitMs = loop.configs[LogProperties.dirSlowSyncMs]
         for index in directories.indices {
             let (wasSlow, disk) = (directories[index].pace.isSlow, directories[index].disk)
-            let time = disk.takeSyncTime()
-            directories[index].pace.note(time, limitMs: limitMs)
+            directories[index].pace.note(disk.writeBudget.commitTimes, limitMs: limitMs)
+            let time: Double = directories[index].pace.meanMs
             if directories[index].pace.isSlow == wasSlow { continue }
             let fields = [
                 ("log.dir", disk.disk.name),
-                ("sync.ms", time == .max ? "unfinished" : "\((time ?? 0) / 1_000_000)"),
+                ("sync.ms", time.isFinite ? "\(Int(time))" : "unfinished"),
             ]
             if wasSlow {
                 loop.log(.info, "A log directory's fsync latency is back to normal.", fields)

@@ -1,3 +1,5 @@
+import Journal
+
 /// Whether a disk keeps up, by how long its syncs take, second by second.
 struct DiskPace {
     private(set) var isSlow = false
@@ -8,10 +10,14 @@ struct DiskPace {
     /// It is not to lead one moment and not the next.
     private static let secondsToWell = 30
 
+    private var last: CommitTimes = CommitTimes()
+    /// Of the last second.
+    private(set) var meanMs: Double = 0
+
     /// To be called once a second.
-    /// - Parameter syncNanoseconds: of a sync, on average; nil: there was none, so that nobody waits for it.
-    mutating func note(_ syncNanoseconds: Int64?, limitMs: Int64) {
-        let isLate = limitMs > 0 && (syncNanoseconds ?? 0) / 1_000_000 >= limitMs
+    mutating func note(_ times: CommitTimes, limitMs: Int64) {
+        meanMs = times.meanMs(since: exchange(&last, with: times)) ?? 0
+        let isLate = limitMs > 0 && meanMs >= Double(limitMs)
         doubts = isLate == isSlow ? 0 : doubts + 1
         if doubts >= (isSlow ? Self.secondsToWell : Self.secondsToSlow) {
             isSlow.toggle()

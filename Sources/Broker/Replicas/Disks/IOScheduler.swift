@@ -42,11 +42,10 @@ package final class IOScheduler {
         device = DeviceMonitor(disk, loop: loop)
     }
 
-    /// Nil while nothing needs to wait. Cached writes have no fsync to measure, so they get a pacer's default rates.
-    /// They too wait for a busy disk, whenever the file system reads its metadata.
-    private var pacer: IOPacer? {
-        if disk.standing == .offline { return nil }
-        return disk.journal?.activePacer(at: loop.now) ?? (loop.now < cachedWritesExpiry ? IOPacer() : nil)
+    /// Cached writes too wait for a busy disk, whenever the file system reads its metadata.
+    private var isPacing: Bool {
+        disk.standing != .offline
+            && (disk.writeBudget.hasCommits(at: loop.now) || loop.now < cachedWritesExpiry)
     }
 
     /// Well before the space of deleted files could make the difference to a producer.
@@ -61,7 +60,7 @@ package final class IOScheduler {
         if partitions.contains(where: { !$0.isDurable }) {
             cachedWritesExpiry = loop.now.adding(milliseconds: WritebackQueue.idleAfterMs)
         }
-        let isPacing = pacer != nil
+        let isPacing: Bool = isPacing
         disk.disk.deferReclaiming(isPacing && !needsSpace)
         if isPacing { for partition in partitions { writeback.add(partition) } }
         writeback.survey(at: loop.now)
@@ -70,7 +69,7 @@ package final class IOScheduler {
 
     /// Takes over the order's checkpoints, unless they are better done together.
     package func takeCheckpoints(from order: inout MaintenanceRound.Order) {
-        guard pacer != nil else { return }
+        guard isPacing else { return }
         let due = order.chores.filter { $0.duties == .checkpoint }.map(\.partition)
         guard checkpoints.count + due.count <= JournalSettling.syncsSinglyMax else { return }
         order.chores.removeAll { $0.duties == .checkpoint }
@@ -90,18 +89,18 @@ package final class IOScheduler {
     }
 
     private func runSlice() {
-        let pacer = pacer
-        let isPaused = pacer?.pauseEnd(at: loop.now) != nil
-        let writesPerSecond =
-            isPaused ? 0 : min(pacer?.spareWritesPerSecond ?? .infinity, Self.writebacksPerSecondMax)
+        let (isPacing, isPaused): (Bool, Bool) = (isPacing, isPacing && disk.writeBudget.delaysCommits)
+        // A tenth of the device's time.
+        let spare: Double = isPacing ? 100 / (disk.writeBudget.device.latencyMs ?? 1) : .infinity
+        let writesPerSecond: Double = isPaused ? 0 : min(spare, Self.writebacksPerSecondMax)
         let count = writebackPace.take(
             of: writeback.dueCount, perSecond: writesPerSecond, windowMs: Self.writebackWindowMs, at: loop.now
         )
         for range in writeback.take(count, on: disk.disk, at: loop.now) { loop.turn.emit(.writeBack(range)) }
         if !isCheckpointing {
-            checkpoint(perSecond: pacer == nil ? nil : writesPerSecond / Self.writesPerCheckpoint)
+            checkpoint(perSecond: isPacing ? writesPerSecond / Self.writesPerCheckpoint : nil)
         }
-        if !isReclaiming { reclaim() }
+        if !isReclaiming { reclaim(perSecond: isPaused ? 0 : Self.reclaimBytesPerSecond) }
         scheduleSlice()
     }
 
@@ -130,21 +129,18 @@ package final class IOScheduler {
         }
     }
 
-    private func reclaim() {
-        let (backlog, began, pacer) = (Int(disk.disk.reclaimableBytes), loop.now, pacer)
-        let perSecond = pacer?.pauseEnd(at: began) == nil ? Self.reclaimBytesPerSecond : 0
+    private func reclaim(perSecond: Double) {
+        let backlog = Int(disk.disk.reclaimableBytes)
         let paced = reclaimPace.take(
-            of: backlog, perSecond: perSecond, windowMs: Self.reclaimWindowMs, at: began)
+            of: backlog, perSecond: perSecond, windowMs: Self.reclaimWindowMs, at: loop.now)
         let count =
-            needsSpace ? backlog : pacer == nil ? min(backlog, max(paced, Self.idleReclaimBytes)) : paced
+            needsSpace ? backlog : !isPacing ? min(backlog, max(paced, Self.idleReclaimBytes)) : paced
         if count == 0 { return }
         isReclaiming = true
-        disk.journal?.pace { $0.stepBegan(at: began) }
         loop.work.run(in: .maintenance(disk)) { [disk] in
             disk.disk.reclaim(Int64(count))
         } completion: { [unowned self] in
             isReclaiming = false
-            disk.journal?.pace { $0.stepEnded(began: began, now: loop.now) }
         }
     }
 }

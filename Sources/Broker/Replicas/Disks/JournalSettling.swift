@@ -34,7 +34,7 @@ final class JournalSettling: Work, @unchecked Sendable {
     private var marks: [(partition: TopicPartition, topicID: TopicID, marks: LogMarks)] = []
     private var syncs: [SyncRequest] = []
     private(set) var failure: DiskError?
-    /// Set during a step that the journal's pacer measures. It fsyncs a single partition.
+    /// Set during a step that is followed by a pause. It fsyncs a single partition.
     private var pacedSince: Instant?
 
     private static let syncsAtOnce = 4
@@ -56,19 +56,17 @@ final class JournalSettling: Work, @unchecked Sendable {
 
     private var isOneByOne: Bool { phase == .requesting && partitions.count <= Self.syncsSinglyMax }
 
-    /// Nil if the next step must not yield to the journal.
-    func pacer(at now: Instant) -> IOPacer? {
-        guard isOneByOne, journal.isRoundAhead(progress: Double(visited + 1) / Double(partitions.count + 1)) else { return nil }
-        return journal.activePacer(at: now)
+    private func mayYield(at now: Instant) -> Bool {
+        isOneByOne && journal.isRoundAhead(progress: Double(visited + 1) / Double(partitions.count + 1)) && disk.writeBudget.hasCommits(at: now)
     }
 
-    func stepBegins(at now: Instant) {
-        pacedSince = pacer(at: now) == nil ? nil : now
-        if pacedSince != nil { journal.pace { $0.stepBegan(at: now) } }
-    }
+    func stepBegins(at now: Instant) { pacedSince = mayYield(at: now) ? now : nil }
 
-    func stepEnded(at now: Instant) {
-        if let began = pacedSince.take() { journal.pace { $0.stepEnded(began: began, now: now) } }
+    /// Leaves the device to the journal for three quarters of the time.
+    /// - Returns: when the next step may begin, unless that is now.
+    func stepEnded(at now: Instant) -> Instant? {
+        guard let began = pacedSince.take(), mayYield(at: now) else { return nil }
+        return now.adding(milliseconds: min(3 * (now - began) / 1_000_000, 50))
     }
 
     /// After a failure.

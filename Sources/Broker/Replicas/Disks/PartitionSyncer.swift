@@ -119,8 +119,7 @@ package final class PartitionSyncer: LoopService {
         rounds.removeAll { round in
             if round.disk.standing == .offline { return true }
             guard round.isSynced() else { return false }
-            round.stepEnded(at: loop.now)
-            if let end = round.pacer(at: loop.now)?.pauseEnd(at: loop.now) {
+            if let end = round.stepEnded(at: loop.now) {
                 loop.timers.schedule(end) { [unowned self] in
                     if round.disk.standing != .offline { run(round) }
                 }

@@ -196,8 +196,8 @@ package final class ReplicaFetcher: PartitionObserver {
     }
 
     private func pace(_ session: LeaderSession, after byteCount: Int, on disk: BrokerDisk) {
-        let pause: BackgroundPace.Pause? = disk.writeBudget.takeBackground(byteCount, at: loop.now)
-        if let old = session.diskPause, old.until > max(loop.now, pause?.until ?? loop.now) { return }
+        let pause: BackgroundPace.Pause = disk.writeBudget.takeBackground(byteCount, at: loop.now)
+        if let old = session.diskPause, old.until > max(loop.now, pause.until) { return }
         session.diskPause = pause
     }
 

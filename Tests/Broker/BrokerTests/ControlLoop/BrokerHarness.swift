@@ -109,6 +109,13 @@ final class BrokerHarness {
         settle()
     }
 
+    /// Runs only the control loop's timers.
+    func fireTimers(afterMs milliseconds: Int64) {
+        let loop = control.loop
+        loop.turn.now = Moment(instant: loop.now.adding(milliseconds: milliseconds), timestamp: now.timestamp)
+        loop.timers.advance()
+    }
+
     func queueMove(of key: TopicIDPartition, to directory: Int) {
         let id = TopicPartition(topic: control.loop.image.topic(key.topic)?.name ?? "", partition: key.partition)
         #expect(control.services.mover.move(id, to: disks[directory].name) == .none)

@@ -72,7 +72,7 @@ struct LogMoveFailureTests {
             [1, 2], [.zero, .zero], hasPeer ? [1, 2] : [1]
         )
         loop.image.replay(.partitionChanged(key, change), at: loop.image.lastOffset + 1)
-        loop.timers.fire(at: loop.now.adding(milliseconds: 3000))
+        harness.fireTimers(afterMs: 3000)
         var reported: [UUID128] = []
         for case .command(_, let command) in harness.control.takeOutbound().messages(QuorumRequest.self) {
             if case .setDirectories(_, _, let places) = command { reported += places.map(\.directory) }
