@@ -94,6 +94,9 @@ package final class BrokerDisk: Sendable {
         return old >> 23 != new >> 23
     }
 
+    var undurableBytes: Int { writeBudget.syncingBytes + (journal?.undurableBytes ?? 0) }
+    var writtenBytes: Int64 { writeBudget.syncedBytes + (journal?.writtenBytes ?? 0) }
+
     /// See `WriteBudget.isFull`.
     package func holdsWrites(isCached: Bool) -> Bool {
         writeBudget.isFull(journalBytes: journal?.undurableBytes ?? 0, isCached: isCached) && standing != .offline

@@ -290,6 +290,7 @@ struct ReplicaLog {
         _ sync: LogSync, of partition: Partition, nextIn loop: LoopID, hasRounds: Bool = true
     ) -> Partition.Synced {
         isSyncing = false
+        partition.disk.writeBudget.didSync(max(0, syncingBytes - unsyncedBytes))
         if !Canary.keepsSyncedBytes.isChosen { setSyncingBytes(0, on: partition.disk) }
         choice.syncEnded(arrivedBytes: unsyncedBytes, partition.disk.writeBudget)
         detachIfOffline(partition)

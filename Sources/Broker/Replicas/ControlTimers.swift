@@ -13,7 +13,5 @@ package final class ControlTimers: LoopService {
 
     package func schedule(_ time: Instant, _ action: @escaping () -> Void) { actions.add(action, at: time) }
 
-    func advance() { fire(at: turn.now.instant) }
-
-    func fire(at now: Instant) { while let (action, _) = actions.takeNext(at: now) { action() } }
+    func advance() { while let (action, _) = actions.takeNext(at: turn.now.instant) { action() } }
 }

@@ -5,7 +5,7 @@ package import Vocabulary
 /// What may use a log directory's device, and when. One thread updates it, and any may draw on it.
 ///
 /// Invariant: no kind of writer can queue more than the device writes in a second or two. A producer that waits for its
-/// fsync has `pipelineBytes`, the others wait while the directory `isFull`, and the rest draws on a `BackgroundPace`.
+/// fsync has `pipelineBytes`, the others have `shareBytes` while the directory `isFull`, and the rest draws on a `BackgroundPace`.
 ///
 /// The fields are read one by one. A mix of two plans can only make a partition choose the dearer way for a moment.
 package final class WriteBudget: Sendable {
@@ -22,7 +22,7 @@ package final class WriteBudget: Sendable {
     private let state: Mutex<State> = Mutex(State())
     private let background: Mutex<BackgroundPace> = Mutex(BackgroundPace())
     private let commits: Mutex<CommitTimes> = Mutex(CommitTimes())
-    /// The bytes of the partitions that have an fsync in flight, and those that have left that state.
+    /// The bytes of the partitions that have an fsync in flight, and those that an fsync has covered.
     private let syncing: Atomic<Int> = Atomic(0)
     private let synced: Atomic<Int> = Atomic(0)
     private let window: Atomic<Int>
@@ -48,6 +48,9 @@ package final class WriteBudget: Sendable {
 
     package var commitTimes: CommitTimes { commits.withLock { $0 } }
     package var syncingBytes: Int { syncing.load(ordering: .relaxed) }
+    package var syncedBytes: Int64 { Int64(synced.load(ordering: .relaxed)) }
+    /// Of one connection.
+    package var shareBytes: Int { window.load(ordering: .relaxed) / 8 }
     package var delaysCommits: Bool { background.withLock { $0.delaysCommits } }
 
     package var device: DeviceEstimate { state.withLock { $0.device } }
@@ -60,7 +63,7 @@ package final class WriteBudget: Sendable {
     var smallBytes: Int { small.load(ordering: .relaxed) }
     var period: Int { currentPeriod.load(ordering: .relaxed) }
 
-    /// Whether a write that does not wait for its fsync must wait before its append.
+    /// Whether a write that does not wait for its fsync is limited to its connection's share.
     /// - Parameter isCached: its topic has `write.caching`, whose fsyncs are large and rare.
     package func isFull(journalBytes: Int, isCached: Bool) -> Bool {
         syncingBytes + journalBytes
@@ -82,8 +85,9 @@ package final class WriteBudget: Sendable {
     package func changeSyncing(by byteCount: Int) {
         let total: Int = syncing.add(byteCount, ordering: .relaxed).newValue
         invariant(total >= 0, "\(total) bytes await an fsync")
-        if byteCount < 0 { synced.wrappingSubtract(byteCount, ordering: .relaxed) }
     }
+
+    package func didSync(_ byteCount: Int) { synced.wrappingAdd(byteCount, ordering: .relaxed) }
 
     /// Begins a period. Call it every `WritePlan.periodMs` while the device is busy.
     /// - Parameters:
@@ -99,7 +103,7 @@ package final class WriteBudget: Sendable {
             return times
         }
         let own = DeviceCounters(
-            bytes: journalBytes + Int64(synced.load(ordering: .relaxed)), operations: times.count,
+            bytes: journalBytes + syncedBytes, operations: times.count,
             writes: times.count,
             writeMs: Int64(times.totalMs))
         let smallBytesMin: Int? = counters == nil ? nil : smallBytesMin

@@ -182,6 +182,24 @@ def test_a_producer_that_does_not_wait_for_the_disk_is_slowed_to_it(make_broker,
         assert max(ahead) < 5 * NARROW.bytes_per_second
 
 
+@pytest.mark.parametrize("acks, config", [("all", {}), (1, {}), ("all", {"write_caching": "true"})])
+def test_a_small_producer_is_not_held_while_others_fill_the_volume(make_broker, acks, config):
+    with broker_on_volume(make_broker, "xfs") as (broker, _):
+        create_topic(broker.bootstrap, "flood", partitions=4, **config)
+        floods = [Producer({"bootstrap.servers": broker.bootstrap, "acks": acks}) for _ in range(4)]
+        for partition, flood in enumerate(floods):
+            for _ in range(100):
+                flood.produce("flood", bytes(900_000), partition=partition)
+        small = Producer({"bootstrap.servers": broker.bootstrap, "acks": 1, "linger.ms": 0})
+        eventually(lambda: floods[0].flush(0) < 85, 60)
+        for _ in range(40):
+            small.produce("t", b"x", partition=0)
+            assert small.flush(30) == 0
+        assert floods[0].flush(0) > 0
+        for flood in floods:
+            flood.purge()
+
+
 @pytest.mark.parametrize("absence", ["pause", "restart"])
 def test_a_returning_replica_copies_no_faster_than_its_volume_writes(new_cluster, absence):
     def copied():

@@ -21,12 +21,18 @@ final class PausedProduce {
     static func waits(for partition: Partition, acks: Int16, on loop: LoopEnvironment) -> Bool {
         acks == 0 && partition.isAboutToLead(on: loop.nodeID, in: loop.topology.image)
             || partition.isPausingWrites
-            || outrunsDisk(partition, acks: acks, isCached: partition.isWriteCached) && partition.isLed
     }
 
+    /// Otherwise it counts the bytes.
     @inline(__always)
-    static func outrunsDisk(_ partition: Partition, acks: Int16, isCached: Bool) -> Bool {
-        (acks != -1 || isCached) && partition.disk.holdsWrites(isCached: isCached)
+    static func outrunsDisk(
+        _ partition: Partition, adding byteCount: Int, from connection: BrokerConnection, acks: Int16,
+        isCached: Bool
+    ) -> Bool {
+        let disk: BrokerDisk = partition.disk
+        return (acks != -1 || isCached) && disk.holdsWrites(isCached: isCached)
+            && !connection.client.writeShares[ObjectIdentifier(disk), default: WriteShare()].take(
+                byteCount, on: disk)
     }
 
     init(
@@ -56,6 +62,9 @@ final class PausedProduce {
                     return false
                 }
                 return Self.waits(for: partition, acks: acks, on: loop)
+                    || Self.outrunsDisk(
+                        partition, adding: 0, from: request.connection, acks: acks,
+                        isCached: partition.isWriteCached)
             }
             if isPaused, loop.now < deadline { return wait(then: resume) }
             withExtendedLifetime(self) { resume(request) }

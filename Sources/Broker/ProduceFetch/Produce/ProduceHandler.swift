@@ -329,14 +329,12 @@ package final class ProduceHandler: InPlaceHandler {
         if topic.config.writeCaching { pending.results[result].isWriteCached = true }
         // A client at the wrong broker must learn that first, whatever the state of this disk.
         let inSyncMin: Int = pending.acks == -1 ? topic.config.minInSyncReplicas : 0
-        if partition.refusalToWrite(inSyncMin: inSyncMin) != nil
-            || PausedProduce.outrunsDisk(partition, acks: pending.acks, isCached: topic.config.writeCaching)
-        {
+        let isFirstAttempt: Bool = if case .inline = scope.validation { true } else { false }
+        if partition.refusalToWrite(inSyncMin: inSyncMin) != nil {
             if partition.tier.isRestoring, loop.remote.hasLostDownloads {
                 return reject(ExpiredLease.code, ExpiredLease.message)
             }
             // Other producers retry, and are held only once.
-            let isFirstAttempt: Bool = if case .inline = scope.validation { true } else { false }
             if isFirstAttempt || pending.acks == 0,
                 PausedProduce.waits(for: partition, acks: pending.acks, on: loop)
             {
@@ -348,6 +346,14 @@ package final class ProduceHandler: InPlaceHandler {
             if let failure = partition.refusalToWrite(inSyncMin: inSyncMin) {
                 return reject(failure.code, failure.message)
             }
+        }
+        if isFirstAttempt,
+            PausedProduce.outrunsDisk(
+                partition, adding: records?.count ?? 0, from: pending.connection, acks: pending.acks,
+                isCached: topic.config.writeCaching)
+        {
+            pausedPartitions.append(partition.key)
+            return staging.isPostponed = true
         }
         if pending.acks == 0 { pending.connection.client.hasWrittenWithoutAcks = true }
         pending.connection.limitPipeline(

@@ -26,6 +26,8 @@ package final class ClientState {
     /// Saves a lookup, because a producer usually stays with its topic.
     package var lastProduced: Topic?
     package var lastProducedVersion: UInt64 = 0
+    /// By `BrokerDisk`.
+    package var writeShares: [ObjectIdentifier: WriteShare] = [:]
     package var hasWrittenWithoutAcks: Bool = false
     package var hasForwardedWithoutAcks: Bool = false
     /// The broker is stopping, and reads its last requests regardless of quotas.

@@ -231,6 +231,8 @@ final class BrokerHarness {
     }
 
     private func carryOut(_ request: SyncRequest) {
+        request.owner.begins()
+        request.owner.took(100_000)
         var failure: DiskError?
         if let write = request.write {
             do throws(DiskError) { try request.disk.write([write.bytes], to: write.file, at: write.position) } catch { failure = error }

@@ -49,7 +49,7 @@ struct CorruptLeaderTests {
         #expect(partition.offlineReason == nil)
         (change.partitionEpoch, change.isr, change.leader) = (2, [1], 1)
         if hasOtherLeft { loop.image.replay(.partitionChanged(key, change), at: loop.image.lastOffset + 1) }
-        harness.broker.health.confirmMetadata(asOf: loop.now)
+        harness.broker.health.confirmMetadata(asOf: loop.now.adding(milliseconds: 2000))
         harness.fireTimers(afterMs: 2000)
         #expect((partition.offlineReason == nil) == hasOtherLeft)
     }
