@@ -31,6 +31,8 @@ package final class OutputQueue {
 
     /// Bytes of memory that wait, regions aside.
     package var byteCount: Int { tail - head }
+    /// While it holds a counted buffer: changes whenever some of it is sent.
+    package var progress: Int? { share.map { _ in written - byteCount } }
     package var isEmpty: Bool { head == tail && regionsSent == regions.count }
 
     package init() { storage = UnsafeMutableRawBufferPointer(start: nil, count: 0) }

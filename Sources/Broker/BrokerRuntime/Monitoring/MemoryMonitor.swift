@@ -26,7 +26,7 @@ package final class MemoryMonitor: Sendable {
     init(producers: MemoryAccount, budget: MemoryBudget) {
         self.producers = producers
         responses = MemoryAccount(limit: min(budget[.responses], 256 << 20))
-        add(.responses) { [responses] in (responses.bytes, responses.limit, 0) }
+        add(.responses) { [responses] in (responses.bytes, responses.limit, responses.refusals) }
         add(
             .producers, producers,
             (

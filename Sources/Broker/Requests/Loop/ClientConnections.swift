@@ -13,6 +13,7 @@ package final class ClientConnections {
     private var connections: [UInt64: BrokerConnection] = [:]
     private var rejections: RejectionLimiter = RejectionLimiter()
     private var unread: UnreadAnswers
+    private var watchesStalls: Bool = false
 
     package init(loop: LoopEnvironment) {
         self.loop = loop
@@ -140,6 +141,21 @@ package final class ClientConnections {
             backlogged.output.discard()
             reject(
                 backlogged, "Response buffer limit exceeded; closed the connection with the largest backlog.")
+        }
+        if !watchesStalls, connection.output.progress != nil { watchStalls() }
+    }
+
+    private func watchStalls() {
+        watchesStalls = true
+        loop.timers.schedule(at: loop.now.adding(milliseconds: UnreadAnswers.stallMs)) { [unowned self] in
+            for stalled in unread.stalled(among: connections.values) {
+                stalled.output.discard()
+                loop.broker.memory.responses.noteRefusal()
+                reject(
+                    stalled, "Other clients wait for response memory; closed a connection that does not read."
+                )
+            }
+            if unread.progress.isEmpty { watchesStalls = false } else { watchStalls() }
         }
     }
 

@@ -8,8 +8,20 @@ struct UnreadAnswers {
     private let bytesMax: Int
 
     private let account: MemoryAccount
+    private(set) var progress: [UInt64: Int] = [:]
+
+    static let stallMs: Int64 = 10_000
 
     init(_ broker: Broker) { (bytesMax, account) = (broker.config.scaledPerLoop(256 << 20), broker.memory.responses) }
+
+    /// Call it every `stallMs` while any connection holds a counted buffer.
+    /// - Returns: those that have read nothing since the last call, if fetches wait for their memory.
+    mutating func stalled(among connections: some Collection<BrokerConnection>) -> [BrokerConnection] {
+        let last: [UInt64: Int] = exchange(&progress, with: [:])
+        for connection in connections { progress[connection.id] = connection.output.progress }
+        guard account.freeBytes == 0 else { return [] }
+        return connections.filter { progress[$0.id] != nil && progress[$0.id] == last[$0.id] }.sorted { $0.id < $1.id }
+    }
 
     /// - Returns: those that are to be closed.
     mutating func note(_ byteCount: Int, among connections: some Collection<BrokerConnection>) -> [BrokerConnection] {
