@@ -79,10 +79,11 @@ final class ConfigDescription {
             let isContinued: Bool = !view.image.remote.sources.isEmpty || view.image.history?.recoveries ?? 0 > 0
             values.append((MirrorConfig.history, isContinued ? "\(view.image.history?.id ?? .zero)/" : "/"))
         }
-        for index in 0..<topic.partitionCount where keys.contains(MirrorConfig.deletedUpTo) {
-            let recorded: Offset = view.image.remote.deletedUpTo(TopicIDPartition(topic: topic.id, partition: index))
-            let local: Offset = topology.topic(id: topic.id)?.partition(index)?.deletedUpTo ?? 0
-            values.append(("\(MirrorConfig.deletedUpTo).\(index)", "\(max(recorded, local))"))
+        for index in 0..<topic.partitionCount where keys.contains(MirrorConfig.confirmedStart) {
+            let local: LogRemovals = topology.topic(id: topic.id)?.partition(index)?.removals ?? LogRemovals()
+            let removals: LogRemovals = view.image.remote.removals(TopicIDPartition(topic: topic.id, partition: index)).merging(local)
+            values.append(("\(MirrorConfig.confirmedStart).\(index)", "\(removals.confirmedStart)"))
+            if let lost = removals.lost { values.append(("\(MirrorConfig.lostEnd).\(index)", "\(lost.upperBound)")) }
         }
         return values.map { name, value in
             var described = Described()

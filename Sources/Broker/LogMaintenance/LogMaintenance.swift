@@ -49,6 +49,7 @@ package final class LogMaintenance {
         let changes = directories.map { $0.disk.changes.take() }
         for (scheduler, changed) in zip(schedulers, changes) { scheduler.tick(changed: changed) }
         freeProducerMemory()
+        controller.report([])
         for var order in schedule.tick(changes, now: loop.turn.now) {
             schedulers[order.directory].takeCheckpoints(from: &order)
             let round = MaintenanceRound(
@@ -98,7 +99,7 @@ package final class LogMaintenance {
         for sync in round.syncs { loop.turn.emit(.sync(sync)) }
         for proposal in round.proposals { isr.add(proposal) }
         for (partition, loops) in round.advanced { loop.wake(loops, for: partition) }
-        controller.reportDeletions(of: round.deletions.map(\.0))
+        if !round.deletions.isEmpty { controller.report(round.deletions.map { ($0.0.key, $0.0.removals) }) }
         for (partition, segments, start, loops) in round.deletions {
             loop.wake(loops, for: partition)
             if segments.isEmpty { continue }

@@ -39,7 +39,7 @@ package final class Partition: Sendable {
     private let isChanged: Atomic<Bool> = Atomic(false)
     private let isUnsettled: Atomic<Bool> = Atomic(false)
     private let fetcherIndex: Atomic<Int8> = Atomic(0)
-    private let deletion: Atomic<Int64> = Atomic(0)
+    private let localRemovals: Mutex<LogRemovals> = Mutex(LogRemovals())
     private let topicTraffic: LazyReference<TrafficCounters> = LazyReference()
     private let shard: LazyReference<ShardStatus> = LazyReference()
 
@@ -85,11 +85,11 @@ package final class Partition: Sendable {
         self.init(id, topicID, disk, state, nil, ReplicaLog(nil, writeCaching: false))
     }
 
-    /// How far retention or DeleteRecords has asked this replica to delete. The metadata learns of it a moment later.
-    package var deletedUpTo: Offset { Offset(deletion.load(ordering: .sequentiallyConsistent)) }
+    /// Those of this replica. The metadata learns of them a moment later.
+    package var removals: LogRemovals { localRemovals.withLock { $0 } }
 
     /// Call it before the log start moves.
-    func willDelete(upTo offset: Offset) { deletion.max(offset.value, ordering: .sequentiallyConsistent) }
+    package func add(_ removals: LogRemovals) { localRemovals.withLock { $0 = $0.merging(removals) } }
 
     // MARK: - Locks
 

@@ -1,4 +1,5 @@
 package import CommitLog
+import Metadata
 package import Ports
 import Synchronization
 package import Vocabulary
@@ -116,7 +117,7 @@ package struct PartitionStorage {
             guard start >= 0, start <= highWatermark else {
                 throw .offsetOutOfRange(requested: start, start: log.startOffset, end: highWatermark)
             }
-            partition.willDelete(upTo: start)
+            partition.add(LogRemovals(deletedUpTo: start))
             // Otherwise the active segment would keep its space until the next roll.
             if partition.disk.standing == .full { _ = try log.evict(before: start, now: now) }
             return try log.deleteRecords(before: start, now: now)
@@ -156,7 +157,7 @@ package struct PartitionStorage {
                     history: scope.history),
                 start > log.startOffset
             {
-                partition.willDelete(upTo: log.recordsEnd(before: start))
+                partition.add(LogRemovals(deletedUpTo: start))
             }
             let deleted = try log.applyRetention(
                 now: scope.time, highWatermark: scope.appliesPolicy ? highWatermark : log.startOffset,

@@ -2,7 +2,6 @@ package import BrokerRuntime
 import HashTreeCollections
 package import Metadata
 
-package import Partitions
 package import Vocabulary
 
 /// Sends commands to the controller through the quorum loop, and completes each once it has taken effect here.
@@ -11,6 +10,8 @@ package final class ControllerClient: LoopService {
     private static let autoCreationTimeoutMs: Int64 = 5000
 
     private let loop: ControlEnvironment
+    private var unrecorded: [TopicIDPartition: LogRemovals] = [:]
+    private var reportsInFlight: Int = 0
     private let topics: HostedTopics
     private var pending: HeldReplies = HeldReplies()
     /// Set once the metadata log is unusable.
@@ -47,17 +48,28 @@ package final class ControllerClient: LoopService {
         outcome.error?.code == QuorumNews.noLeader.code && epoch == loop.brokerEpoch && !loop.isStopped
     }
 
-    /// Records how far these replicas were asked to delete. A deletion does not wait for that, since it may be what
-    /// frees the controller's disk.
+    /// A deletion does not wait for its record, since it may be what frees the controller's disk. Each call also repeats
+    /// what the metadata still lacks.
     /// - Parameter completion: called when that is committed, or after a second.
-    package func reportDeletions(of partitions: [Partition], completion: @escaping () -> Void = {}) {
-        let new: [Partition] = partitions.filter { $0.deletedUpTo > loop.image.remote.deletedUpTo($0.key) }
-        guard !new.isEmpty, loop.image.metadataVersion >= .safeDefaults else { return completion() }
+    package func report(
+        _ reports: [(key: TopicIDPartition, removals: LogRemovals)], completion: @escaping () -> Void = {}
+    ) {
+        unrecorded.merge(reports.map { ($0.key, $0.removals) }) { $0.merging($1) }
+        guard !unrecorded.isEmpty, loop.image.metadataVersion >= .safeDefaults else { return completion() }
+        unrecorded = unrecorded.filter { key, removals in
+            let recorded: LogRemovals = loop.image.remote.removals(key)
+            return recorded.merging(removals) != recorded && loop.image.partitions[key] != nil
+        }
+        if unrecorded.isEmpty || reports.isEmpty && reportsInFlight > 0 { return completion() }
+        let all: [(key: TopicIDPartition, removals: LogRemovals)] = unrecorded.sorted { $0.key < $1.key }.map
+        { ($0, $1) }
         var pending: (() -> Void)? = completion
-        for start in stride(from: 0, to: new.count, by: MetadataDecision.recordsPerBatchMax) {
-            let some = new[start...].prefix(MetadataDecision.recordsPerBatchMax)
-            submitWithRetry(.remote(.reportDeletions(some.map { ($0.key, $0.deletedUpTo) }))) {
-                pending.take()?()
+        for start in stride(from: 0, to: all.count, by: MetadataDecision.recordsPerBatchMax) {
+            reportsInFlight += 1
+            submit(.remote(.reportRemovals(Array(all[start...].prefix(MetadataDecision.recordsPerBatchMax)))))
+            { [unowned self] _ in
+                reportsInFlight -= 1
+                if reportsInFlight == 0 { pending.take()?() }
             }
         }
         loop.after(ms: 1000) { pending.take()?() }

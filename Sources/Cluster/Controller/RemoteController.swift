@@ -20,13 +20,15 @@ struct RemoteController {
             guard start > old.start else { return [] }
             // After a reset of the bucket, a leader also gives up the records that no replica has.
             let isLoss: Bool = old.manifest == nil && image.remote.reupload(of: key) != nil
-            return (isLoss ? [] : deleted(key, upTo: start)) + erase(image.remote.packs(of: key)) + [
-                .remote(.log(key, old.trimmed(to: start)))
-            ]
+            return (isLoss ? [] : add(LogRemovals(deletedUpTo: start), to: key))
+                + erase(image.remote.packs(of: key)) + [
+                    .remote(.log(key, old.trimmed(to: start)))
+                ]
         case .expire(let key, let epoch, let start):
             let old = try log(key, ledIn: epoch)
             return start > old.start
-                ? deleted(key, upTo: start) + [.remote(.log(key, old.trimmed(to: start)))] : []
+                ? add(LogRemovals(deletedUpTo: start), to: key) + [.remote(.log(key, old.trimmed(to: start)))]
+                : []
         case .commitPack(let series, let offset, let uploads):
             return try commit(uploads, in: PackRange(series: series, last: offset))
         case .restore(let history, let records, let isLast):
@@ -60,10 +62,7 @@ struct RemoteController {
             // The bucket may have been reset again.
             let isCurrent = try log(key, ledIn: epoch).manifest?.name == manifest
             return isCurrent && image.remote.reupload(of: key) != nil ? [.remote(.reupload(key, nil))] : []
-        case .reportDeletions(let deletions):
-            return Dictionary(deletions, uniquingKeysWith: max).sorted { $0.key < $1.key }.flatMap {
-                deleted($0, upTo: $1)
-            }
+        case .reportRemovals(let reports): return reports.flatMap { add($0.removals, to: $0.key) }
         case .restartBackup(let key, let epoch, let manifest):
             let old = try log(key, ledIn: epoch)
             guard old.manifest?.name == manifest, image.remote.isBackedUpByDefault(key.topic),
@@ -214,11 +213,12 @@ struct RemoteController {
             ? [] : ranges.flatMap(erase) + logs.map { .remote(.log($0, $1)) }
     }
 
-    private func deleted(_ key: TopicIDPartition, upTo offset: Offset) -> [MetadataRecord] {
+    private func add(_ removals: LogRemovals, to key: TopicIDPartition) -> [MetadataRecord] {
+        let old: LogRemovals = image.remote.removals(key)
         guard image.metadataVersion >= .safeDefaults, image.partitions[key] != nil,
-            offset > image.remote.deletedUpTo(key)
+            old.merging(removals) != old
         else { return [] }
-        return [.remote(.deleted(key, upTo: offset))]
+        return [.remote(.removals(key, old.merging(removals)))]
     }
 
     private func erase(_ range: PackRange?) -> [MetadataRecord] {

@@ -54,7 +54,7 @@ struct RestoreController {
         case .remote(.log(let key, _)):
             guard image.partitions[key] == nil else { return }
             guard image.topics[key.topic] != nil else { throw interrupted }
-        case .remote(.deleted(let key, _)): guard image.partitions[key] != nil else { throw interrupted }
+        case .remote(.removals(let key, _)): guard image.partitions[key] != nil else { throw interrupted }
         case .remote(.defaultBackup(let id, _)):
             guard image.topics[id] != nil else { throw interrupted }
         case .remote(.source(let source)):

@@ -23,8 +23,9 @@ package enum MirrorConfig {
 
     /// DescribeConfigs returns these on request. The first changes with a restore or a recovery of the cluster.
     package static let history: String = "mirror.generation"
-    /// One for each partition, whose number is appended. See `RemoteImage.deletedUpTo`.
-    package static let deletedUpTo: String = "mirror.confirmed.start"
+    /// One of each for a partition, whose number is appended. See `LogRemovals`.
+    package static let confirmedStart: String = "mirror.confirmed.start"
+    package static let lostEnd: String = "mirror.lost.end"
 
     package static func isBeingRestored(_ topic: String, in image: ClusterImage) -> Bool {
         image.config(.topic(topic))[source]?.hasPrefix(restorePrefix + "/") == true

@@ -31,6 +31,8 @@ package struct MirrorRun: Sendable {
         package var timestamp: Int64 = -1
         /// From this offset on, a key may have a value again.
         package var end: Int64 = 0
+        /// The source may have lost some of them instead.
+        package var mayBeLost: Bool = false
 
         package init() {}
 

@@ -1,5 +1,4 @@
 import Ports
-import Records
 package import Vocabulary
 
 extension Log {
@@ -42,17 +41,6 @@ extension Log {
         let count = max(
             retention.count(below: startOffset), expired, retention.countExcess(upTo: highWatermark))
         return count == 0 ? nil : segments.startOffset(at: count)
-    }
-
-    /// Where the records end that precede the segment at `start`. That is earlier if a segment file is lost in between.
-    package func recordsEnd(before start: Offset) -> Offset {
-        guard !mayBeCompacted, start < endOffset else { return start }
-        let segment: Segment = segments[segments.index(for: start + -1)]
-        if (try? segments.batch(at: start + -1, in: segment)) != nil { return start }
-        var end: Offset = segment.baseOffset
-        // An unreadable segment must not prevent its own deletion.
-        _ = try? segment.forEachHeader(disk) { header, _ in end = Offset(header.nextOffset) }
-        return min(end, start)
     }
 
     /// How far local retention would delete, among the segments that end at or before `limit`.

@@ -64,6 +64,11 @@ struct Recovery {
         }
         if let next = inventory.segments.filter({ $0 > loss.segment }).min() { try refuseIfUploaded(loss, upTo: next) }
         hasAcceptedGap = true
+        // Only the first loss of each kind is reported.
+        let last: Offset = max(loss.segment, check?.missingEntries.last?.baseOffset ?? 0, (report.gap?.upperBound ?? 0) + -1)
+        if let end = inventory.segments.filter({ $0 > last }).min() ?? inventory.segments.max(), end > loss.segment {
+            report.gap = min(loss.segment, report.gap?.lowerBound ?? end)..<end
+        }
         report.warnings.append("\(path): \(loss.detail); the partition has no other intact replica and continues without these records")
     }
 

@@ -48,6 +48,8 @@ package struct RecoveryReport: Equatable, Sendable {
     package var mayHaveLostWrites: Bool = false
     /// Valid batches that followed missing bytes, and were truncated with them.
     package var droppedBatches = 0
+    /// Covers the lost records that later segments follow.
+    package var gap: Range<Offset>?
     package var rebuiltIndexes = 0
     package var ignoredSnapshots = 0
     package var removedFiles: [String] = []

@@ -45,10 +45,18 @@ struct SegmentCheck {
         entry.endOffset > startOffset && entry.endOffset <= recoveryPoint
     }
 
+    private var bases: Set<Offset> {
+        Set(inventory.segments + inventory.swapped + inventory.compacted.map(\.lowerBound))
+    }
+
+    var missingEntries: [SegmentManifest.Entry] {
+        let bases: Set<Offset> = bases
+        return manifest?.entries.filter { isBinding($0) && !bases.contains($0.baseOffset) } ?? []
+    }
+
     /// Looks at names only. Call before recovery removes any file.
     @_optimize(none)
     func missingSegment() -> Loss? {
-        let bases = Set(inventory.segments + inventory.swapped + inventory.compacted.map(\.lowerBound))
         guard let first = bases.min() else { return missingTail(after: startOffset, in: startOffset) }
         if first > startOffset, isStartRecorded {
             return Loss(
@@ -56,8 +64,8 @@ struct SegmentCheck {
                 detail: "the log starts at offset \(startOffset), but its first segment starts at \(first)")
         }
         let missing: Offset?
-        if let manifest {
-            missing = manifest.entries.first { isBinding($0) && !bases.contains($0.baseOffset) }?.baseOffset
+        if manifest != nil {
+            missing = missingEntries.first?.baseOffset
         } else {
             // An index without its segment, unless a deletion or a compaction was interrupted.
             missing = inventory.indexes.subtracting(bases).subtracting(inventory.deleted).filter { base in

@@ -334,8 +334,10 @@ package struct MirrorCopier: Sendable {
                     slots[key]!.copy.found(targetTail: data, at: now)
                     continue
                 }
-                let runCount = slots[key]!.copy.runs.count
-                slots[key]!.copy.found(records: data, at: now, clock: clock)
+                let (runCount, ageMs): (Int, Int64) = (
+                    slots[key]!.copy.runs.count, now.milliseconds(since: slots[key]!.fetchedAt)
+                )
+                slots[key]!.copy.found(records: data, at: now, clock: clock, ageMs: ageMs)
                 if slots[key]!.copy.runs.count > runCount {
                     slots[key]!.servedAt = now
                     if holdsRuns { holdLastRun(of: key) }

@@ -47,7 +47,7 @@ package struct PartitionCopy: Sendable {
         case filling(MirrorRun.Deletions)
         /// A search has found no such key.
         case verified
-        /// The copy had passed the free offsets.
+        /// The copy had passed the free offsets, or the source may have lost the keys.
         case failed
     }
 
@@ -109,7 +109,10 @@ package struct PartitionCopy: Sendable {
         let (wasLost, isLost) = (
             topic.lostEnds.contains(place.partition), new.lostEnds.contains(place.partition)
         )
+        let isCleared: Bool = topic.missedTombstones.subtracting(new.missedTombstones).contains(
+            place.partition)
         topic = new
+        if repair == .failed, isCleared { repair = nil }
         if repair == nil, new.missedTombstones.contains(place.partition) { repair = .due(isSecond: false) }
         guard wasLost != isLost, isLost != hasLostEnd else { return }
         (step, runs, check, lastSourceEpoch) = (.targetEnd, [], nil, -1)
@@ -157,14 +160,16 @@ package struct PartitionCopy: Sendable {
         tombstones = TombstoneWatch()
         tombstones.resume(after: clock.milliseconds)
         // The first search may have relied on tombstones that the source removes before they are copied.
-        if !isSecond, next < found.end {
+        if !isSecond, !found.mayBeLost, next < found.end {
             repair = .filling(found)
             return
         }
         repair = found.keys.isEmpty ? .verified : .failed
         if repair == .verified { return }
         warnings.append(
-            "the target has \(found.keys.count) of the keys that the source has deleted; delete the topic on the target and copy it again"
+            found.mayBeLost
+                ? "the target keeps \(found.keys.count) keys that the source lacks; the source has lost a segment, so this may be their only copy"
+                : "the target has \(found.keys.count) of the keys that the source has deleted; delete the topic on the target and copy it again"
         )
     }
 
@@ -218,8 +223,10 @@ package struct PartitionCopy: Sendable {
         }
     }
 
-    package mutating func found(records data: FetchResponse.PartitionData, at now: Instant, clock: Timestamp)
-    {
+    /// - Parameter ageMs: since the request was sent.
+    package mutating func found(
+        records data: FetchResponse.PartitionData, at now: Instant, clock: Timestamp, ageMs: Int64 = 0
+    ) {
         let diverging = data.divergingEpoch
         if diverging.epoch >= 0, (0..<next).contains(diverging.endOffset) {
             return diverge("the source truncated its log to offset \(diverging.endOffset)")
@@ -253,7 +260,7 @@ package struct PartitionCopy: Sendable {
             (source, goal) = ((max(0, data.logStartOffset), stable, data.highWatermark), goal ?? stable)
             lagClock.observe(sourceEnd: data.highWatermark, at: now)
             if let copiedEnd { lagClock.advance(to: copiedEnd) }
-            checkTombstones(removed: mirrored.firstRemoved, stable: stable, clock)
+            checkTombstones(removed: mirrored.firstRemoved, stable: stable, clock, ageMs: ageMs)
             if awaitsSearch { return }
             if !mirrored.run.isEmpty { enqueue(mirrored.run, epoch: mirrored.lastEpoch) }
             if case .filling = repair {
@@ -331,11 +338,11 @@ package struct PartitionCopy: Sendable {
     }
 
     /// Like any consumer, a mirror that lags by more than `delete.retention.ms` can miss tombstones.
-    private mutating func checkTombstones(removed: Int64?, stable: Int64, _ clock: Timestamp) {
-        guard let retention = topic.tombstoneRetentionMs, repair ?? .verified == .verified,
+    private mutating func checkTombstones(removed: Int64?, stable: Int64, _ clock: Timestamp, ageMs: Int64) {
+        guard let retention = topic.tombstoneRetentionMs, !isRepairing,
             tombstones.read(
                 from: next, removed: removed, stable: stable, retentionMs: retention,
-                nowMs: clock.milliseconds), let offset = removed
+                sentMs: clock.milliseconds - ageMs, nowMs: clock.milliseconds), let offset = removed
         else { return }
         unstoredDamage.insert(.missedTombstones)
         repair = .due(isSecond: false)

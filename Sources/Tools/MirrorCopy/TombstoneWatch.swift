@@ -14,15 +14,19 @@ struct TombstoneWatch: Sendable {
         if marks.isEmpty { marks = [(0, max(0, timestamp))] }
     }
 
-    /// - Parameter removed: the first offset that compaction has removed from the response.
+    /// - Parameters:
+    ///   - removed: the first offset that compaction has removed from the response.
+    ///   - sentMs: the time of the request. The process may have been suspended since.
     /// - Returns: true for a gap that is old enough.
-    mutating func read(from offset: Int64, removed: Int64?, stable: Int64, retentionMs: Int64, nowMs: Int64)
+    mutating func read(
+        from offset: Int64, removed: Int64?, stable: Int64, retentionMs: Int64, sentMs: Int64, nowMs: Int64
+    )
         -> Bool
     {
-        if marks.isEmpty { marks = [(0, nowMs)] }
+        if marks.isEmpty { marks = [(0, sentMs)] }
         while marks.count > 1, marks[1].offset <= removed ?? offset { marks.removeFirst() }
-        if marks.count < Self.marksMax, nowMs - marks[marks.count - 1].time > retentionMs / 16 {
-            marks.append((stable, nowMs))
+        if marks.count < Self.marksMax, sentMs - marks[marks.count - 1].time > retentionMs / 16 {
+            marks.append((stable, sentMs))
         }
         return removed != nil && nowMs - marks[0].time > retentionMs
     }

@@ -1,4 +1,5 @@
 import Client
+import Metadata
 import MirrorCopy
 import Records
 import Vocabulary
@@ -6,7 +7,8 @@ import Vocabulary
 /// Finds the keys that have a value in a copy of a compacted partition, and none at its source.
 ///
 /// Compaction removes a record only if its key has a later one. So such a key's last record in the copy is missing at
-/// the source, which has no later one either. The search holds only the keys of missing records in memory.
+/// the source, which has no later one either. A lost segment has the same effect, so it leaves such keys in doubt.
+/// The search holds only the keys of missing records in memory.
 struct DeletedKeySearch {
     private let source: MirrorCluster
     private let target: MirrorCluster
@@ -20,7 +22,7 @@ struct DeletedKeySearch {
 
     /// - Parameter copiedEnd: the end of the copy, which must not change meanwhile.
     func run(upTo copiedEnd: Int64) throws -> MirrorRun.Deletions {
-        var (found, keys): (MirrorRun.Deletions, Set<[UInt8]>) = (MirrorRun.Deletions(), [])
+        var (found, keys): (MirrorRun.Deletions, [[UInt8]: Int64]) = (MirrorRun.Deletions(), [:])
         var next: Int64 = try [source, target].map {
             try $0.offsets(of: [place], at: MirrorRequests.earliest)[place] ?? 0
         }.max()!
@@ -38,15 +40,19 @@ struct DeletedKeySearch {
                 throw MirrorError(.unreachable("\(place) has no records at offset \(compared)"), at: .source)
             }
             for (offset, key, hasValue) in copied {
-                if hasValue, !present.contains(offset) { keys.insert(key) } else { keys.remove(key) }
+                keys[key] = hasValue && !present.contains(offset) ? offset : nil
             }
             next = end
         }
         // An open transaction ends the read earlier.
         let end: Int64 = try source.offsets(of: [place])[place] ?? 0
         found.end =
-            keys.isEmpty ? next : try read(source, from: next, before: end) { _, key in keys.remove(key) }
-        found.keys = keys.sorted { $0.lexicographicallyPrecedes($1) }
+            keys.isEmpty ? next : try read(source, from: next, before: end) { _, key in keys[key] = nil }
+        found.keys = keys.keys.sorted { $0.lexicographicallyPrecedes($1) }
+        guard let lostEnd = try SourceReports(source).offsets(MirrorConfig.lostEnd, of: [place])[place] else {
+            throw MirrorError(.unreachable("\(place) has no leader"), at: .source)
+        }
+        found.mayBeLost = keys.values.contains { $0 < lostEnd ?? 0 }
         return found
     }
 

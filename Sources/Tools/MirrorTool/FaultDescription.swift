@@ -51,7 +51,7 @@ struct FaultDescription {
                 + "'mirror promote --dry-run --from SOURCE' names it"
         case .missedTombstones:
             "the source may have removed tombstones before they were copied, so deleted keys may remain; if the mirror "
-                + "does not repair that, delete the topic on the target and copy it again"
+                + "does not repair that and the source has lost nothing, delete the topic on the target and copy it again"
         case .skipped: "the source removed records before they were copied"
         case .missingSchemas:
             "its records seem to have schema ids that were not copied; its consumers need a registry with the source's ids"

@@ -41,7 +41,8 @@ struct SourceLossCheck {
         // In this order, a deletion or a copy in between cannot look like a loss.
         let atTarget: [TopicPartition: Range<Int64>] = try target.bounds(of: led)
         let atSource: [TopicPartition: Range<Int64>] = try source.bounds(of: led)
-        let deletions: [TopicPartition: Int64?] = try SourceReports(source).deletions(in: led)
+        let deletions: [TopicPartition: Int64?] = try SourceReports(source).offsets(
+            MirrorConfig.confirmedStart, of: led)
         let lacking: Set<TopicPartition> = try TargetStartCheck(source.link).lackingRecords(
             of: topics, source: atSource.mapValues(\.lowerBound), target: atTarget.mapValues(\.lowerBound))
         var deletable: [TopicPartition: Int64] = [:]

@@ -26,8 +26,8 @@ struct SourceReports {
         return nil
     }
 
-    /// How far each partition was asked to delete. Its leader knows that first. Omits the partitions without a leader.
-    func deletions(in places: [TopicPartition]) throws -> [TopicPartition: Int64?] {
+    /// See `LogRemovals`. A partition's leader knows them first. Omits the partitions without a leader.
+    func offsets(_ name: String, of places: [TopicPartition]) throws -> [TopicPartition: Int64?] {
         try source.retrying {
             let view: ClusterView = try source.metadata()
             var found: [TopicPartition: Int64?] = [:]
@@ -36,7 +36,8 @@ struct SourceReports {
             {
                 var byTopic: [String: [String: String]] = [:]
                 for names in Set(led.map(\.topic)).sorted().chunks(of: MirrorCluster.itemsPerRequest) {
-                    let request = AdminRequests.describeTopicConfigs(names, keys: [MirrorConfig.deletedUpTo])
+                    let request = AdminRequests.describeTopicConfigs(
+                        names, keys: [MirrorConfig.confirmedStart])
                     let response = try source.connection.call(
                         request, to: .broker(leader), versionMin: 1, versionMax: 4)
                     for result in response.results where result.errorCode == 0 {
@@ -47,7 +48,7 @@ struct SourceReports {
                 }
                 for place in led {
                     found[place] = byTopic[place.topic].map {
-                        $0["\(MirrorConfig.deletedUpTo).\(place.partition)"].flatMap { Int64($0) }
+                        $0["\(name).\(place.partition)"].flatMap { Int64($0) }
                     }
                 }
             }

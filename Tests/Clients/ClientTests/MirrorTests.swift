@@ -128,6 +128,20 @@ struct MirrorTests {
         found.keys = isKeyLeft ? [[1]] : []
         copy.searched(found, beganAt: Timestamp(milliseconds: 9000))
         #expect(copy.repair == (isKeyLeft ? .failed : .verified) && copy.isCaughtUp)
+        // Either way, the next lag is noticed.
+        fetch(response([20], end: 21), into: &copy, clock: 20_000)
+        #expect(copy.awaitsSearch)
+    }
+
+    @Test(arguments: [Int64(0), 9000])
+    func `a response that waited through a suspension does not hide it`(ageMs: Int64) {
+        var copy = copy(tombstoneRetentionMs: 8000)
+        copy.found(targetEnd: 0)
+        fetch(response([0], end: 1), into: &copy, clock: 1000)
+        copy.found(
+            records: response([], end: 1), at: start, clock: Timestamp(milliseconds: 11_000), ageMs: ageMs)
+        fetch(response([9], end: 10), into: &copy, clock: 11_000)
+        #expect(copy.awaitsSearch == (ageMs > 0))
     }
 
     @Test func `a copy that has kept up is not warned of a gap in new records`() {

@@ -12,10 +12,10 @@ private let store = [
 
 extension Cluster {
     fileprivate static func tiered(
-        properties: [String: String] = store
+        properties: [String: String] = store, level: MetadataVersion = .oldest
     ) throws -> Cluster {
         var cluster = try Cluster.of(2, properties: properties)
-        cluster.append([.featureSet(name: MetadataVersion.feature, level: MetadataVersion.oldest.rawValue)])
+        cluster.append([.featureSet(name: MetadataVersion.feature, level: level.rawValue)])
         return cluster
     }
 
@@ -168,30 +168,52 @@ struct RemoteControllerTests {
     }
 
     @Test func `a trim is recorded as a deletion, unless it gives up lost records`() throws {
-        var cluster = try Cluster.tiered()
+        var cluster = try Cluster.tiered(level: .safeDefaults)
         try cluster.createTiered()
         let key = try cluster.key("t")
         try cluster.remote(.markStore(7))
         _ = try cluster.upload(to: 10, after: nil)
         try cluster.remote(.trim(key, 0, start: 4))
-        #expect(cluster.image.remote.deletedUpTo(key) == 4)
+        #expect(cluster.image.remote.removals(key).deletedUpTo == 4)
         try cluster.remote(.resetStore(7))
         try cluster.remote(.trim(key, 0, start: 8))
-        #expect(cluster.image.remote[key]?.start == 8 && cluster.image.remote.deletedUpTo(key) == 4)
+        #expect(cluster.image.remote[key]?.start == 8 && cluster.image.remote.removals(key).deletedUpTo == 4)
     }
 
     @Test func `a reported deletion never moves back, is in snapshots, and ends with its topic`() throws {
-        var cluster = try Cluster.tiered()
+        var cluster = try Cluster.tiered(level: .safeDefaults)
         try cluster.create(NewTopic(name: "t", assignments: [(0, [1])]))
         let key = try cluster.key("t")
         for offset in [Offset(9), Offset(5)] {
             try cluster.run(
-                MetadataCommand(decoding: MetadataCommand.remote(.reportDeletions([(key, offset)])).encode()))
+                MetadataCommand(
+                    decoding: MetadataCommand.remote(
+                        .reportRemovals([(key, LogRemovals(deletedUpTo: offset))])
+                    ).encode()))
         }
-        #expect(ClusterImage(snapshot: cluster.image.snapshotRecords, at: 0).remote.deletedUpTo(key) == 9)
+        #expect(
+            ClusterImage(snapshot: cluster.image.snapshotRecords, at: 0).remote.removals(key).deletedUpTo == 9
+        )
         cluster.append([.topicDeleted(key.topic)])
-        try cluster.remote(.reportDeletions([(key: key, upTo: Offset(10))]))
-        #expect(cluster.image.remote.deletedUpTo(key) == 0)
+        try cluster.remote(.reportRemovals([(key, LogRemovals(deletedUpTo: 10))]))
+        #expect(cluster.image.remote.removals(key).deletedUpTo == 0)
+    }
+
+    @Test(arguments: [(2, 2), (5, 3), (9, 3), (10, 10)] as [(Int64, Int64)])
+    func `a deletion that ends among lost records confirms only those before them`(
+        deleted: Int64, confirmed: Int64
+    ) throws {
+        var cluster = try Cluster.tiered(level: .safeDefaults)
+        try cluster.create(NewTopic(name: "t", assignments: [(0, [1])]))
+        let key = try cluster.key("t")
+        for removals in [
+            LogRemovals(lost: 7..<9), LogRemovals(lost: 3..<5), LogRemovals(deletedUpTo: Offset(deleted)),
+        ] {
+            try cluster.run(
+                MetadataCommand(decoding: MetadataCommand.remote(.reportRemovals([(key, removals)])).encode())
+            )
+        }
+        #expect(cluster.image.remote.removals(key).confirmedStart.value == confirmed)
     }
 
     @Test func `after a reset, the longest replica stays until the bucket has its records again`() throws {

@@ -36,15 +36,18 @@ def test_a_lost_segment_file_is_remembered_after_a_restart(new_cluster):
     assert LOST_START in mirror(source, standby, "--once", code=1) and bounds(standby, "t") == (0, 3)
 
 
-def test_retention_does_not_jump_a_segment_that_was_lost_before_an_earlier_start(new_cluster):
-    source, standby = new_cluster(1, {"log.retention.check.interval.ms": 200}).start(), new_cluster(1).start()
+@pytest.mark.parametrize("policy", ["delete", "compact,delete"])
+def test_retention_does_not_jump_a_segment_that_was_lost_before_an_earlier_start(new_cluster, policy):
+    settings = {"log.retention.check.interval.ms": 200, "log.cleaner.min.compaction.lag.ms": 3_600_000}
+    source, standby = new_cluster(1, settings).start(), new_cluster(1).start()
     source.create("t", config=KEPT)
     write_segments(source, 4)
     mirror(source, standby, "--once")
     source.stop()
     sorted(source.servers[0].partition_directory("t").glob("*.log"))[1].unlink()
     source.start().stop()
-    source.start().tool("topic", "alter", "t", "--config=retention.bytes=1400000")
+    source.start().tool("topic", "alter", "t", "--config=retention.bytes=1400000", f"--config=cleanup.policy={policy}",
+                        "--yes")
     eventually(lambda: bounds(source, "t") == (2, 4), 30)
     assert LOST_START in mirror(source, standby, "--once", code=1) and bounds(standby, "t")[0] <= 1
 

@@ -1,5 +1,7 @@
 """A copy that has missed tombstones is repaired."""
 
+import time
+
 import pytest
 
 from Support.broker import eventually
@@ -56,6 +58,25 @@ def test_deleted_keys_leave_the_copy_and_the_others_stay(clusters, codec, comman
     mirror(source, standby, *command)
     assert table(standby) == table(source)
     assert "missed-tombstones:0" not in status(standby)["t"].get("faults", [])
+
+
+def test_keys_that_the_source_has_lost_stay_in_the_copy(clusters):
+    source, standby = clusters
+    source.tool("topic", "alter", "t", "--config=segment.bytes=1048576")
+    for batch in range(3):
+        write(source, [(f"later{batch}", "x" * 600_000)])
+        time.sleep(0.3)
+    mirror(source, standby, "--once")
+    copied = table(standby)
+    write(source, [("filler", "x")] * 3)
+    write(source, [("k0", None)])
+    await_removal_of_tombstones(source)
+    source.stop()
+    next(path for path in sorted(source.servers[0].partition_directory("t").glob("*.log"))
+         if b"later1" in path.read_bytes()).unlink()
+    assert "may be their only copy" in mirror(source.start(), standby, "--once", code=1)
+    assert table(standby) == copied
+    mirror(source, standby, "promote", "t", *QUIET, code=1)
 
 
 @pytest.mark.parametrize("has_deleted_key", [False, True])

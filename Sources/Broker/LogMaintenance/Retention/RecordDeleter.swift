@@ -155,7 +155,7 @@ package final class RecordDeleter: LoopService {
                     awaited.append(position)
                 }
             }
-            controller.reportDeletions(of: deleted.map(\.partition)) { [unowned self] in
+            controller.report(deleted.map { ($0.partition.key, $0.partition.removals) }) { [unowned self] in
                 waits.add(
                     DeletionWaits.Wait(targets: deleted, deadline: deadline) { errors in
                         for (index, error) in errors { outcomes[awaited[index]].error = error }

@@ -113,6 +113,9 @@ package final class LostReplicas: LoopService {
 
     func logOpened(_ job: LogOpenJob, _ outcome: OpenedLog?) {
         guard let index = job.directory else { return }
+        if case .log(_, let report) = outcome, let gap = report?.gap {
+            controller.report([(job.key, LogRemovals(lost: gap))])
+        }
         let flaw = flaw(of: job, outcome)
         if let flaw {
             unreported.append(flaw)

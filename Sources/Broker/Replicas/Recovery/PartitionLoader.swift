@@ -271,6 +271,7 @@ package final class PartitionLoader {
         case .log(let log, let report):
             if let report { summary.add(report, job.id) } else { summary.addMissing(job.id) }
             let partition = replica(job, log, highWatermark: job.highWatermark ?? 0, in: index)
+            if let gap = report?.gap { partition.add(LogRemovals(lost: gap)) }
             return partition
         case .closed(let log):
             summary.addClosed()

@@ -32,15 +32,15 @@ package enum RemoteCommand: Sendable {
     /// The leader lacks records that a `Reupload` needs.
     case electHolder(TopicIDPartition, LeaderEpoch)
     case finishReupload(TopicIDPartition, LeaderEpoch, manifest: ObjectName?)
-    /// See `RemoteImage.deletedUpTo`. From level 23 on.
-    case reportDeletions([(key: TopicIDPartition, upTo: Offset)])
+    /// From level 23 on.
+    case reportRemovals([(key: TopicIDPartition, removals: LogRemovals)])
     /// A leader has all the records of that manifest, and uploads them again because `cleanup.policy` has changed.
     case restartBackup(TopicIDPartition, LeaderEpoch, manifest: ObjectName)
 
     private enum Kind: UInt64 {
         case commit = 1, trim, beginPoint, completePhase, failPoint, finishPoint, collected, restore,
             ownSources, markStore, resetStore, finishPartialPoint, reportStart, electHolder, finishReupload,
-            expire, commitPack, restartBackup, requestPoint, reportDeletions
+            expire, commitPack, restartBackup, requestPoint, reportRemovals
     }
 
     @_optimize(none)
@@ -57,11 +57,11 @@ package enum RemoteCommand: Sendable {
             key.encode(to: &out)
             out.put(zigzag: epoch.value)
             out.put(zigzag: start.value)
-        case .reportDeletions(let deletions):
-            out.put(type: Kind.reportDeletions)
-            out.put(deletions) { out, deletion in
-                deletion.key.encode(to: &out)
-                out.put(zigzag: deletion.upTo.value)
+        case .reportRemovals(let reports):
+            out.put(type: Kind.reportRemovals)
+            out.put(reports) { out, report in
+                report.key.encode(to: &out)
+                report.removals.encode(to: &out)
             }
         case .expire(let key, let epoch, let start):
             out.put(type: Kind.expire)
@@ -141,10 +141,10 @@ package enum RemoteCommand: Sendable {
             self = try .trim(
                 TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()), start: Offset(input.zigzag64())
             )
-        case .reportDeletions:
-            self = try .reportDeletions(
+        case .reportRemovals:
+            self = try .reportRemovals(
                 input.array { input throws(FieldError) in
-                    try (TopicIDPartition(from: &input), Offset(input.zigzag64()))
+                    try (TopicIDPartition(from: &input), LogRemovals(from: &input))
                 })
         case .expire:
             self = try .expire(

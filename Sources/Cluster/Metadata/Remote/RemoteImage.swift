@@ -9,14 +9,14 @@ package final class RemoteImage: Equatable, Sendable {
     package let sources: [RemoteSource]
     /// By series. The packs up to this metadata offset may hold deleted records, so every tail in them must be merged.
     package let erasedPacks: [Int64: Int64]
-    private let deletions: TreeDictionary<TopicIDPartition, Offset>
+    private let deletions: TreeDictionary<TopicIDPartition, LogRemovals>
     private let defaultBackups: TreeSet<TopicID>
 
     init(
         logs: TreeDictionary<TopicIDPartition, RemoteLogState> = .init(),
         reuploads: TreeDictionary<TopicIDPartition, Reupload> = .init(),
         schedule: RestoreSchedule = RestoreSchedule(), sources: [RemoteSource] = [],
-        erasedPacks: [Int64: Int64] = [:], deletions: TreeDictionary<TopicIDPartition, Offset> = .init(),
+        erasedPacks: [Int64: Int64] = [:], deletions: TreeDictionary<TopicIDPartition, LogRemovals> = .init(),
         defaultBackups: TreeSet<TopicID> = .init()
     ) {
         self.defaultBackups = defaultBackups
@@ -33,8 +33,8 @@ package final class RemoteImage: Equatable, Sendable {
 
     package subscript(key: TopicIDPartition) -> RemoteLogState? { logs.isEmpty ? nil : logs[key] }
 
-    /// The offset up to which retention or DeleteRecords has asked to delete, in any topic. A later log start means a loss.
-    package func deletedUpTo(_ key: TopicIDPartition) -> Offset { deletions[key] ?? 0 }
+    /// In any topic. From level 23 on.
+    package func removals(_ key: TopicIDPartition) -> LogRemovals { deletions[key] ?? LogRemovals() }
 
     package var hasLogs: Bool { !logs.isEmpty }
 
@@ -62,7 +62,7 @@ package final class RemoteImage: Equatable, Sendable {
         var records: [RemoteRecord] =
             logs.keys.sorted().map { .log($0, logs[$0]) } + sources.map { .source($0) }
         records += reuploadingPartitions.map { .reupload($0, reuploads[$0]) }
-        records += deletions.sorted { $0.key < $1.key }.map { .deleted($0, upTo: $1) }
+        records += deletions.sorted { $0.key < $1.key }.map { .removals($0, $1) }
         records += defaultBackups.sorted().map { .defaultBackup($0, isOn: true) }
         if schedule != RestoreSchedule() { records.append(.schedule(schedule)) }
         records += erasedPacks.sorted { $0.key < $1.key }.map {
@@ -78,7 +78,7 @@ package final class RemoteImage: Equatable, Sendable {
         case .defaultBackup(let topic, let isOn):
             if isOn { backups.insert(topic) } else { backups.remove(topic) }
         case .losses: break
-        case .deleted(let key, let offset): deletions[key] = offset
+        case .removals(let key, let removals): deletions[key] = removals
         case .erasedPacks(let range): erased.add(range)
         case .log(let key, let state):
             // Tiering was turned off.
@@ -104,7 +104,7 @@ package final class RemoteImage: Equatable, Sendable {
         if logs.isEmpty, deletions.isEmpty, defaultBackups.isEmpty, schedule == RestoreSchedule() {
             return self
         }
-        var deletions: TreeDictionary<TopicIDPartition, Offset> = deletions
+        var deletions: TreeDictionary<TopicIDPartition, LogRemovals> = deletions
         var (logs, reuploads, schedule, erased) = (logs, reuploads, schedule, erasedPacks)
         for index in 0...topic.partitionCount {
             let key = TopicIDPartition(topic: topic.id, partition: index)

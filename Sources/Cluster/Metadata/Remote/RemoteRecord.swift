@@ -27,14 +27,14 @@ package enum RemoteRecord: Hashable, Sendable {
     case erasedPacks(PackRange)
     /// Levels 21 and 22 wrote it, and it has no effect.
     case losses(TopicID, count: Int64)
-    /// See `RemoteImage.deletedUpTo`. From level 23 on.
-    case deleted(TopicIDPartition, upTo: Offset)
+    /// From level 23 on.
+    case removals(TopicIDPartition, LogRemovals)
     /// See `RemoteImage.isBackedUpByDefault`.
     case defaultBackup(TopicID, isOn: Bool)
 
     private enum Kind: UInt64 {
         case log = 1, schedule, source, scheduleWithPartial, reupload, erasedPacks, losses, defaultBackup,
-            deleted
+            removals
     }
 
     func encode(to out: inout FieldWriter) {
@@ -61,10 +61,10 @@ package enum RemoteRecord: Hashable, Sendable {
             out.put(type: Kind.losses)
             out.put(topic)
             out.put(zigzag: count)
-        case .deleted(let key, let offset):
-            out.put(type: Kind.deleted)
+        case .removals(let key, let removals):
+            out.put(type: Kind.removals)
             key.encode(to: &out)
-            out.put(zigzag: offset.value)
+            removals.encode(to: &out)
         case .defaultBackup(let topic, let isOn):
             out.put(type: Kind.defaultBackup)
             out.put(topic)
@@ -91,7 +91,7 @@ package enum RemoteRecord: Hashable, Sendable {
         case .reupload:
             self = try .reupload(TopicIDPartition(from: &input), input.optional(Reupload.init(from:)))
         case .losses: self = try .losses(input.uuid(), count: input.zigzag64())
-        case .deleted: self = try .deleted(TopicIDPartition(from: &input), upTo: Offset(input.zigzag64()))
+        case .removals: self = try .removals(TopicIDPartition(from: &input), LogRemovals(from: &input))
         case .defaultBackup: self = try .defaultBackup(input.uuid(), isOn: input.boolean())
         case .erasedPacks:
             self = try .erasedPacks(PackRange(series: input.zigzag64(), last: input.zigzag64()))

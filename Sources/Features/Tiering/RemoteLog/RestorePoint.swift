@@ -46,7 +46,7 @@ package struct RestorePoint: Sendable {
         records = configs.image.snapshotRecords.compactMap { record in
             switch record {
             case .topicCreated, .producerIDsAllocated, .aclCreated, .clientQuotaSet, .scramCredentialSet,
-                .remote(.source), .remote(.defaultBackup), .remote(.deleted), .replicaTargetSet:
+                .remote(.source), .remote(.defaultBackup), .remote(.removals), .replicaTargetSet:
                 return record
             case .configSet(let resource, let name, _):
                 let isPortable =

@@ -94,7 +94,7 @@ final class TieredStorage: LoopService, MetadataObserver, RemoteTier {
             switch record {
             case .log(let key, _), .reupload(let key, _):
                 if let partition = loop.schedule.partition(key) { remoteLogChanged(of: partition) }
-            case .schedule, .source, .erasedPacks, .losses, .deleted, .defaultBackup: break
+            case .schedule, .source, .erasedPacks, .losses, .removals, .defaultBackup: break
             }
         }
     }

@@ -144,8 +144,8 @@ package struct RestorePlan {
                 }
             }
             records.append(.partitionCreated(key, state))
-            if case let offset = image.remote.deletedUpTo(key), offset > 0 {
-                records.append(.remote(.deleted(key, upTo: offset)))
+            if case let removals = image.remote.removals(key), removals != LogRemovals() {
+                records.append(.remote(.removals(key, removals)))
             }
             factor = max(factor, state.replicas.count)
             // Groups are located by the partition count, so an internal topic appears at once.
