@@ -165,7 +165,19 @@ final class HistoryScenario {
 
     // MARK: - Planned changes
 
+    /// Its followers are behind when their turn to lead comes.
+    private func delayReplication(from node: SimulatedNode) {
+        guard cluster.leader !== node else { return }
+        for other in cluster.nodes where other !== node && other !== cluster.leader {
+            let path = NetworkPath(from: .broker(node.number), to: .broker(other.number))
+            cluster.network.block(path)
+            world.after(microseconds: 600_000) { [unowned cluster] in cluster.network.unblock(path) }
+        }
+        cluster.run(forMs: 300)
+    }
+
     private func maintain(_ node: SimulatedNode) {
+        delayReplication(from: node)
         cluster.require("a maintenance can start") {
             let outcome = CommandSession.run(in: cluster) {
                 try NodeMaintenance(of: node.id.value, $0).start(forMs: 3_600_000, check: .strict)
