@@ -336,7 +336,6 @@ struct ReplicaLog {
         }
         guard var sync else { return nil }
         sync.delaysCommits = isAwaited && delaysCommits && loop != .control
-        choice.syncBegan(covering: unsyncedBytes)
         setSyncingBytes(unsyncedBytes, on: partition.disk)
         (isSyncing, unsyncedBytes, owesFlush) = (true, 0, false)
         return SyncRequest(

@@ -4,7 +4,8 @@ import Vocabulary
 /// Learns a device's latency, bandwidth and rate of operations from what it completes.
 ///
 /// A volume shows its limits only when it reaches one of them, and its writes then queue. So each limit is the highest
-/// rate seen, and falls when writes queue at lower rates, as after a volume has used up its burst credits.
+/// rate seen, and falls when writes queue at lower rates, as after a volume has used up its burst credits. A limit that
+/// holds work back keeps rising until writes queue again, so that one which is too low cannot last.
 package struct DeviceEstimate: Sendable {
     package struct Rates: Equatable, Sendable {
         package var bytes: Double = 0
@@ -46,7 +47,7 @@ package struct DeviceEstimate: Sendable {
     /// Writes have queued recently, so that `limits` are more than the highest demand so far.
     package private(set) var knowsLimits: Bool = false
     /// They have done so in the last minute while operations were spare, which leaves no doubt about the bandwidth.
-    private(set) var isBandwidthProven: Bool = false
+    private var isBandwidthProven: Bool = false
     private var proofExpiry: Instant = Instant(nanoseconds: .min)
     private var last: (counters: DeviceCounters, commits: CommitTimes, time: Instant)?
     private var recent: [Rates] = [Rates()]
@@ -121,7 +122,9 @@ package struct DeviceEstimate: Sendable {
         if now >= operationsExpiry, rates.operations > 0.75 * limits.operations {
             limits.operations *= 1.005
         }
-        if isQueueing || roundMs > 0 { limitExpiry = now.adding(milliseconds: Self.limitLifeMs) }
+        let isBinding: Bool = knowsLimits && !isQueued && rates.bytes > 0.7 * limits.bytes
+        if isBinding { limits.bytes *= isBandwidthProven ? 1.0002 : 1.002 }
+        if isQueueing || isBinding || roundMs > 0 { limitExpiry = now.adding(milliseconds: Self.limitLifeMs) }
         (knowsLimits, isBandwidthProven) = (now < limitExpiry, now < proofExpiry)
         let isAtLimit: Bool =
             isShortOfBandwidth || isShortOfOperations && excessMs > 0 || roundMs >= Self.longRoundMs

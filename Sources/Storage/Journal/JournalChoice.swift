@@ -8,10 +8,8 @@ package struct JournalChoice: Sendable {
     package private(set) var isBypassing: Bool = false
     private var period: Int = 0
     private var periodBytes: Int = 0
-    /// Moving averages: bytes per period, and the backlog when an fsync ends.
+    /// A moving average of the bytes per period.
     private var meanRate: Int = 0
-    private var meanBacklog: Int = 0
-    private var syncingBytes: Int = 0
 
     package init() {}
 
@@ -22,19 +20,17 @@ package struct JournalChoice: Sendable {
         if budget.period != period { beginPeriod(budget) }
         periodBytes &+= byteCount
         if !isBypassing, backlog > budget.largeBytes || budget.takeLeave(rate: rate, backlog: backlog) {
-            (isBypassing, meanBacklog) = (true, backlog)
+            isBypassing = true
         }
     }
-
-    package mutating func syncBegan(covering byteCount: Int) { syncingBytes = byteCount }
 
     /// - Parameter arrivedBytes: what was appended during the fsync.
     package mutating func syncEnded(arrivedBytes: Int, _ budget: WriteBudget) {
         guard isBypassing else { return }
         budget.noteFsync()
-        meanBacklog += (syncingBytes + arrivedBytes - meanBacklog) / 4
         guard arrivedBytes < budget.returnBytes else { return }
-        if meanBacklog < budget.smallBytes / 2 || budget.takeReturn(rate: rate) { isBypassing = false }
+        // The size of an fsync would not do: each return shortens the rounds, so that all the others would follow.
+        if rate < budget.smallBytes || budget.takeReturn(rate: rate) { isBypassing = false }
     }
 
     private mutating func beginPeriod(_ budget: WriteBudget) {

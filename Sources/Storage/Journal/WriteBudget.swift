@@ -11,7 +11,6 @@ package import Vocabulary
 package final class WriteBudget: Sendable {
     private struct State {
         var device: DeviceEstimate = DeviceEstimate()
-        var probe: BandwidthProbe = BandwidthProbe()
         var rounds: RoundPace = RoundPace()
         var lastCommitAt: Instant?
     }
@@ -32,7 +31,6 @@ package final class WriteBudget: Sendable {
     private let returning: Atomic<Int> = Atomic(WritePlan.cpuBytes / 3)
     private let small: Atomic<Int> = Atomic(0)
     private let shift: Atomic<Int> = Atomic(.max)
-    private let isProbe: Atomic<Bool> = Atomic(false)
     private let round: Atomic<Int64> = Atomic(0)
     private let pipeline: Atomic<Int> = Atomic(0)
     private let fsyncs: Atomic<Int> = Atomic(0)
@@ -107,11 +105,11 @@ package final class WriteBudget: Sendable {
             writes: times.count,
             writeMs: Int64(times.totalMs))
         let smallBytesMin: Int? = counters == nil ? nil : smallBytesMin
-        let (device, probe, roundMs) = state.withLock { state in
+        let (device, roundMs) = state.withLock { state in
             state.device.add(counters ?? own, times, at: now, roundMs: state.rounds.roundMs)
             if state.device.commitMs != nil { state.lastCommitAt = now }
             if smallBytesMin != nil { state.rounds.update(state.device, fsyncsPerSecond: fsyncsPerSecond) }
-            return (state.device, state.probe.advance(state.device), state.rounds.roundMs)
+            return (state.device, state.rounds.roundMs)
         }
         round.store(Int64(roundMs.rounded()), ordering: .relaxed)
         // Once writes queue, every other commit waits behind all that is admitted.
@@ -125,14 +123,13 @@ package final class WriteBudget: Sendable {
             return $0.isHeldBack
         }
         guard let smallBytesMin else { return }
-        let plan = WritePlan(device, probe: probe, hasRounds: roundMs > 0, smallBytesMin: smallBytesMin)
+        let plan = WritePlan(device, hasRounds: roundMs > 0, smallBytesMin: smallBytesMin)
         large.store(plan.largeBytes, ordering: .relaxed)
         returning.store(plan.returnBytes, ordering: .relaxed)
         small.store(plan.smallBytes, ordering: .relaxed)
         // If both claimed the spare bandwidth, the device would be flooded and drained in turns.
         shift.store(
             isHeldBack && device.knowsLimits ? min(0, plan.shiftBytes) : plan.shiftBytes, ordering: .relaxed)
-        isProbe.store(plan.isProbe, ordering: .relaxed)
         lastHighestRate.store(highestRate.exchange(0, ordering: .relaxed), ordering: .relaxed)
         currentPeriod.wrappingAdd(1, ordering: .relaxed)
     }
@@ -166,9 +163,7 @@ package final class WriteBudget: Sendable {
     }
 
     func takeReturn(rate: Int) -> Bool {
-        let needed: Int = isProbe.load(ordering: .relaxed) ? 1 : max(1, rate)
-        return shift.load(ordering: .relaxed) == .max
-            || changeShift { $0 >= needed ? max(0, $0 - rate) : nil }
+        shift.load(ordering: .relaxed) == .max || changeShift { $0 >= max(1, rate) ? $0 - rate : nil }
     }
 
     private func changeShift(_ change: (Int) -> Int?) -> Bool {

@@ -22,11 +22,9 @@ package struct WritePlan: Equatable, Sendable {
     var smallBytes: Int = 0
     /// Bytes per period that may return to the journal, or, if negative, that must leave it.
     var shiftBytes: Int = .max
-    /// The last partition to return may exceed `shiftBytes`.
-    var isProbe: Bool = false
 
     /// - Parameter smallBytesMin: the lowest `smallBytes`, however cheap operations seem.
-    init(_ device: DeviceEstimate, probe: BandwidthProbe.Phase, hasRounds: Bool, smallBytesMin: Int) {
+    init(_ device: DeviceEstimate, hasRounds: Bool, smallBytesMin: Int) {
         let fsyncBytes = Int(
             min(Self.operationsPerFsync * device.operationBytes, Double(Self.backlogBytesMax)))
         largeBytes = max(Self.cpuBytes, fsyncBytes)
@@ -43,11 +41,9 @@ package struct WritePlan: Equatable, Sendable {
         let limit: Double = device.limits.bytes
         var spare: Double = Self.targetShare * limit - device.rates.bytes
         // A short lull is followed by the producers' backlog, so it leaves nothing spare.
-        if !device.isShortOfBandwidth || probe == .holding {
+        if !device.isShortOfBandwidth {
             spare = max(0, Self.targetShare * limit - device.peakBytes)
         }
-        isProbe = probe == .starting
-        if isProbe { spare = max(limit / 100, BandwidthProbe.gain * limit - device.rates.bytes) }
         shiftBytes = Int(spare * Double(Self.periodMs) / 1000)
     }
 }

@@ -65,7 +65,6 @@ private struct Volume {
         budget.update(counters, at: now, smallBytesMin: 32 << 10)
         for (index, rate) in rates.enumerated() where rate > 0 {
             if choices[index].isBypassing {
-                choices[index].syncBegan(covering: Int(rate * cycleMs / 1000))
                 choices[index].appended(Int(rate / 10), backlog: 0, budget)
                 choices[index].syncEnded(arrivedBytes: Int(rate * cycleMs / 1000), budget)
             } else {
@@ -132,7 +131,7 @@ struct WriteBudgetTests {
         #expect(volume.budget.device.limits.bytes > 150e6 && !volume.budget.device.isQueueing)
     }
 
-    @Test func `probes correct a bandwidth that was underestimated`() {
+    @Test func `a bandwidth that was underestimated is corrected`() {
         var volume = Volume(partitions: 12, megabytes: 50)
         volume.bandwidth = 55e6
         volume.run(seconds: 10)
@@ -163,7 +162,7 @@ struct WriteBudgetTests {
             device.add(counters, at: Instant(nanoseconds: period * 100_000_000))
         }
         #expect(
-            WritePlan(device, probe: .idle, hasRounds: false, smallBytesMin: 0).largeBytes > 2
+            WritePlan(device, hasRounds: false, smallBytesMin: 0).largeBytes > 2
                 * WritePlan.cpuBytes)
     }
 
