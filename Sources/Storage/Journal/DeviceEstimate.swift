@@ -4,8 +4,7 @@ import Vocabulary
 /// Learns a device's latency, bandwidth and rate of operations from what it completes.
 ///
 /// A volume shows its limits only when it reaches one of them, and its writes then queue. So each limit is the highest
-/// rate seen, and falls when writes queue at lower rates, as after a volume has used up its burst credits. A limit that
-/// holds work back keeps rising until writes queue again, so that one which is too low cannot last.
+/// rate seen, and falls when writes queue at lower rates, as after a volume has used up its burst credits.
 package struct DeviceEstimate: Sendable {
     package struct Rates: Equatable, Sendable {
         package var bytes: Double = 0
@@ -20,6 +19,7 @@ package struct DeviceEstimate: Sendable {
     private static let shortDelayMs: Double = 10
     /// Such rounds hide a queue for operations.
     private static let longRoundMs: Double = 50
+    private static let safeShare: Double = 0.85
     private static let limitLifeMs: Int64 = 30_000
     private static let proofLifeMs: Int64 = 60_000
     /// The time over which `saturation` is averaged.
@@ -48,6 +48,10 @@ package struct DeviceEstimate: Sendable {
     package private(set) var knowsLimits: Bool = false
     /// They have done so in the last minute while operations were spare, which leaves no doubt about the bandwidth.
     private var isBandwidthProven: Bool = false
+    /// How much of `limits.bytes` to use. The rest absorbs bursts. Writes also queue for operations, and the estimate may
+    /// then be far too low, so without a proof this keeps rising until writes take longer than they did.
+    private(set) var usableShare: Double = DeviceEstimate.safeShare
+    private var safeWriteMs: Double = 0
     private var proofExpiry: Instant = Instant(nanoseconds: .min)
     private var last: (counters: DeviceCounters, commits: CommitTimes, time: Instant)?
     private var recent: [Rates] = [Rates()]
@@ -122,10 +126,13 @@ package struct DeviceEstimate: Sendable {
         if now >= operationsExpiry, rates.operations > 0.75 * limits.operations {
             limits.operations *= 1.005
         }
-        let isBinding: Bool = knowsLimits && !isQueued && rates.bytes > 0.7 * limits.bytes
-        if isBinding { limits.bytes *= isBandwidthProven ? 1.0002 : 1.002 }
-        if isQueueing || isBinding || roundMs > 0 { limitExpiry = now.adding(milliseconds: Self.limitLifeMs) }
+        if isQueueing || roundMs > 0 { limitExpiry = now.adding(milliseconds: Self.limitLifeMs) }
         (knowsLimits, isBandwidthProven) = (now < limitExpiry, now < proofExpiry)
+        usableShare += 0.003
+        if !knowsLimits || isBandwidthProven || writeMs > safeWriteMs + 2 * (latencyMs ?? 0) {
+            (usableShare, safeWriteMs) = (Self.safeShare, writeMs)
+        }
+        safeWriteMs = min(safeWriteMs, writeMs)
         let isAtLimit: Bool =
             isShortOfBandwidth || isShortOfOperations && excessMs > 0 || roundMs >= Self.longRoundMs
         saturation += ((isAtLimit ? 1 : 0) - saturation) * min(1, elapsedMs / Self.saturationMs)

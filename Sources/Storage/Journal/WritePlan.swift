@@ -7,8 +7,6 @@ package struct WritePlan: Equatable, Sendable {
     package static let periodMs: Int64 = 100
     /// An fsync takes as much CPU time as journaling this.
     package static let cpuBytes: Int = 192 << 10
-    /// Of the bandwidth. The rest absorbs bursts.
-    private static let targetShare: Double = 0.85
     /// A segment's tail holds twice this.
     private static let backlogBytesMax: Int = 1 << 20
     /// The data, and the partial block before it, which the file system writes separately.
@@ -38,12 +36,10 @@ package struct WritePlan: Equatable, Sendable {
             return
         }
         smallBytes = max(smallBytesMin, fsyncBytes / 3)
-        let limit: Double = device.limits.bytes
-        var spare: Double = Self.targetShare * limit - device.rates.bytes
+        let usable: Double = device.usableShare * device.limits.bytes
         // A short lull is followed by the producers' backlog, so it leaves nothing spare.
-        if !device.isShortOfBandwidth {
-            spare = max(0, Self.targetShare * limit - device.peakBytes)
-        }
+        let spare: Double =
+            device.isShortOfBandwidth ? usable - device.rates.bytes : max(0, usable - device.peakBytes)
         shiftBytes = Int(spare * Double(Self.periodMs) / 1000)
     }
 }
