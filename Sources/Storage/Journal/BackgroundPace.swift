@@ -61,7 +61,8 @@ package struct BackgroundPace: Sendable {
         }
         if !delaysCommits {
             let raised: Double = bytesPerSecond * (sinceCutMs < 2000 ? 1.03 : 1.2)
-            bytesPerSecond = min(raised, max(start, 2 * taken, 0.9 * bytesPerSecond))
+            bytesPerSecond = max(
+                sinceCutMs.isFinite ? 0 : start, min(raised, max(start, 2 * taken, 0.9 * bytesPerSecond)))
         } else if sinceCutMs >= 150, !isDraining {
             // The last cut takes a period to show.
             bytesPerSecond = 0.8 * min(bytesPerSecond, max(taken, bytesPerSecond / 2))

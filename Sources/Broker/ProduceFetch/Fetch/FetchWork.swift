@@ -72,26 +72,20 @@ final class FetchWork: Work, @unchecked Sendable {
         let budget: WriteBudget = lookUps[outcomes.count].partition.disk.writeBudget
         let isPaced: Bool = wait.set.follower == nil && budget.hasCommits(at: loop.now)
         if isPaced, hasRecords, wait.isHurried || loop.now >= wait.deadline { bytesLeft = 0 }
-        guard isPaced, bytesLeft > 0 else {
-            sliceEnd = .min
-            return loop.work.run(self, in: place, for: wait.connection) { [self, unowned loop] in
-                if exchange(&prefetchedBytes, with: 0) > 0 { wait.noteCacheMiss(at: loop.now) }
-                completion()
-            }
-        }
+        let takesTurn: Bool = isPaced && bytesLeft > 0
         let readSlice = { [self, unowned loop] in
             let bytesBefore: Int = bytesLeft
-            sliceEnd = bytesLeft - Self.sliceBytes
+            sliceEnd = takesTurn ? bytesLeft - Self.sliceBytes : .min
             loop.work.run(self, in: place, for: wait.connection) { [self, unowned loop] in
                 let prefetched: Int = exchange(&prefetchedBytes, with: 0)
                 if prefetched > 0 { wait.noteCacheMiss(at: loop.now) }
                 // Only a prefetch tells what came from the disk.
-                budget.didRead(budget.device.isSlow ? prefetched : bytesBefore - bytesLeft, reserved: Self.sliceBytes, at: loop.now)
+                if takesTurn { budget.didRead(budget.device.isSlow ? prefetched : bytesBefore - bytesLeft, reserved: Self.sliceBytes, at: loop.now) }
                 outcomes.count < lookUps.count ? run(on: loop, in: place, for: wait, completion: completion) : completion()
             }
         }
         // A turn may come after the deadline, or a short `fetch.max.wait.ms` would escape the budget.
-        let start: Instant = budget.reserveRead(Self.sliceBytes, at: loop.now)
+        let start: Instant = takesTurn ? budget.reserveRead(Self.sliceBytes, at: loop.now) : loop.now
         guard start > loop.now else { return readSlice() }
         loop.timers.schedule(at: start, readSlice)
     }

@@ -8,16 +8,13 @@ import Vocabulary
 final class DeviceMonitor {
     /// A device that does less is sampled only with each tick, so that an idle broker stays idle.
     private static let busyBytesPerSecond: Double = 1e6
-    /// After a start, replicas can begin to catch up at any moment.
-    private static let startMs: Int64 = 10_000
 
     private let loop: ControlEnvironment
     private let disk: BrokerDisk
-    private let startEnd: Instant
     private var isScheduled: Bool = false
 
     init(_ disk: BrokerDisk, loop: ControlEnvironment) {
-        (self.disk, self.loop, startEnd) = (disk, loop, loop.now.adding(milliseconds: Self.startMs))
+        (self.disk, self.loop) = (disk, loop)
         schedule(at: loop.now)
     }
 
@@ -28,9 +25,7 @@ final class DeviceMonitor {
             disk.disk.deviceCounters, journalBytes: sharesDevice ? disk.journal?.writtenBytes ?? 0 : 0,
             at: loop.now, smallBytesMin: sharesDevice ? loop.broker.config.fsyncBytesMin : nil)
         let device: DeviceEstimate = disk.writeBudget.device
-        guard device.isQueueing || device.rates.bytes >= Self.busyBytesPerSecond || loop.now < startEnd else {
-            return
-        }
+        guard device.isQueueing || device.rates.bytes >= Self.busyBytesPerSecond else { return }
         schedule(at: loop.now.adding(milliseconds: WritePlan.periodMs))
     }
 
