@@ -27,7 +27,7 @@ from typing import NamedTuple
 from Support.faults.mounts import unmount_everywhere
 
 # Without a limit, the page cache of a large machine absorbs a whole run, and retention deletes it unwritten.
-DIRTY_BYTES = 256 << 20
+DIRTY_BYTES = int(os.environ.get("VOLUME_DIRTY_MIB", "256")) << 20
 # Roughly what the loop device and FUSE add to each request.
 OVERHEAD_SECONDS = 0.0001
 # EXT4_IOC_SHUTDOWN and XFS_IOC_GOINGDOWN, with the flag that flushes neither data nor the file system's log.
