@@ -112,8 +112,8 @@ package struct DeviceEstimate: Sendable {
         // A large write takes longer even alone.
         let transferMs: Double = 1000 * new.bytes / max(1, new.operations) / max(1, new.bytes, limits.bytes)
         // The queue stays short, because producers limit their requests in flight.
-        let isQueued: Bool =
-            writeMs > max(1.5 * (latencyMs ?? 0) + transferMs, Self.toleratedMs, roundMs * 0.5)
+        let isPrompt: Bool = writeMs <= max(1.5 * (latencyMs ?? 0) + transferMs, Self.toleratedMs)
+        let isQueued: Bool = !isPrompt && writeMs > roundMs * 0.5
         queuedSamples = isQueued ? queuedSamples + 1 : 0
         if writes > 0, writeMs > countedLatencyMs ?? 0 {
             countedLatencyMs = Self.following(
@@ -122,9 +122,11 @@ package struct DeviceEstimate: Sendable {
         add(new)
         if isQueueing { lowerLimits(at: now) }
         // Rounds keep the operations below the estimate, so nothing else would correct one that is too low.
-        if isQueueing || roundMs == 0 { operationsExpiry = now.adding(milliseconds: Self.proofLifeMs) }
-        if now >= operationsExpiry, rates.operations > 0.75 * limits.operations {
-            limits.operations *= 1.005
+        if isQueueing, roundMs > 0, !isShortOfBandwidth {
+            operationsExpiry = now.adding(milliseconds: Self.proofLifeMs)
+        }
+        if now >= operationsExpiry, isPrompt, roundMs > 0, rates.operations > 0.7 * limits.operations {
+            limits.operations *= 1.01
         }
         if isQueueing || roundMs > 0 { limitExpiry = now.adding(milliseconds: Self.limitLifeMs) }
         (knowsLimits, isBandwidthProven) = (now < limitExpiry, now < proofExpiry)
