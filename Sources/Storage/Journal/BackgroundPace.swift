@@ -14,7 +14,7 @@ package struct BackgroundPace: Sendable {
     /// The work starts with so much for each write latency, and never gets less than an eighth of that.
     private static let startBytes: Double = 32_768
     /// Commits count as delayed beyond 1.5 times their usual time, plus so many write latencies.
-    private static let toleratedLatencies: Double = 4
+    private static let toleratedLatencies: Double = 3
     /// A replica that is held back may not be gaining. The tolerance grows by itself in each such time, up to eight times.
     private static let urgencyMs: Double = 15_000
     private static let stepMs: Double = 20
@@ -54,18 +54,19 @@ package struct BackgroundPace: Sendable {
         let isDraining: Bool = queueMs < 0.9 * exchange(&lastMs, with: queueMs)
         if let time = device.commitMs, time.isFinite {
             let usual: Double = usualMs ?? latencyMs
-            // A delay that lasts at the lowest rate has another cause.
-            let weight: Double =
-                time < usual || taken == 0 && !isHeldBack ? 1 / 8 : bytesPerSecond <= least ? 1 / 32 : 0
-            usualMs = usual + weight * (time - usual)
+            let isAlone: Bool = taken == 0 && !isHeldBack
+            // A delay that lasts at the lowest rate has another cause. At any other rate, a high figure may be outdated.
+            let goal: Double = isAlone || bytesPerSecond <= least ? time : min(time, latencyMs)
+            usualMs = usual + (goal - usual) / (goal == time || time < usual ? 8 : 256)
         }
         if !delaysCommits {
-            let raised: Double = bytesPerSecond * (sinceCutMs < 2000 ? 1.03 : 1.2)
+            let raised: Double = max(
+                bytesPerSecond * (sinceCutMs < 2000 ? 1.03 : 1.2), bytesPerSecond + start / 20)
             bytesPerSecond = max(
                 sinceCutMs.isFinite ? 0 : start, min(raised, max(start, 2 * taken, 0.9 * bytesPerSecond)))
         } else if sinceCutMs >= 150, !isDraining {
             // The last cut takes a period to show.
-            bytesPerSecond = 0.8 * min(bytesPerSecond, max(taken, bytesPerSecond / 2))
+            bytesPerSecond = 0.8 * min(bytesPerSecond, max(taken, 0.75 * bytesPerSecond))
             sinceCutMs = 0
         }
         bytesPerSecond = max(least, bytesPerSecond)
