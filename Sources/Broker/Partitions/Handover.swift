@@ -4,13 +4,13 @@ package import Vocabulary
 ///
 ///     pausing --(the next leader has the whole log)--> completing --(the controller's commit)--> follower
 ///      |   ^
-///      v   | (it advances again)
+///      v   | (it is close)
 ///     stalled
 ///
 /// Invariant: when the leader asks to complete the change, the next leader has every record that this one has
 /// acknowledged, and this one takes no write until the controller has decided.
 ///
-/// A stalled handover lets the writes continue. The next leader then catches up or leaves the ISR, at which the
+/// Each pause is limited. A stalled handover lets the writes continue. The next leader then catches up or leaves the ISR, at which the
 /// controller abandons the change or names another replica. So a handover needs no deadline.
 package struct Handover: Sendable {
     package enum Phase: Sendable { case pausing, stalled, completing }
@@ -24,13 +24,16 @@ package struct Handover: Sendable {
         let awaitsCommit: Bool
     }
 
-    /// How long writes wait for a next leader that does not advance.
+    /// How long writes wait for the next leader, in addition to its measured lag.
     package static let stallMs: Int64 = 2000
+    private static let lagMaxMs: Int64 = 5000
     private static let commitWaitMs: Int64 = 1000
 
     let next: BrokerID
     package private(set) var phase: Phase = .pausing
-    private var last: (position: Offset, at: Instant)?
+    private var pauseEnd: Instant?
+    /// While it is stalled: an earlier log end. The time that the next leader takes to reach it is its lag.
+    private var mark: (logEnd: Offset, at: Instant) = (0, Instant(nanoseconds: 0))
 
     package init(to next: BrokerID) { self.next = next }
 
@@ -45,16 +48,23 @@ package struct Handover: Sendable {
         invariant(
             progress.position <= progress.logEnd,
             "the next leader's log ends at \(progress.position), after this one's \(progress.logEnd)")
-        if progress.position != last?.position { last = (progress.position, now) }
-        let idleMs: Int64 = now.milliseconds(since: last?.at ?? now)
+        if phase == .stalled, progress.position >= mark.logEnd {
+            let lagMs: Int64 = now.milliseconds(since: exchange(&mark, with: (progress.logEnd, now)).at)
+            if lagMs < Self.lagMaxMs {
+                (phase, pauseEnd) = (.pausing, now.adding(milliseconds: Self.stallMs + lagMs))
+            }
+        }
+        guard phase == .pausing else { return false }
+        let end: Instant = pauseEnd ?? now.adding(milliseconds: Self.stallMs)
+        pauseEnd = end
         if progress.position < progress.logEnd {
-            phase = idleMs < Self.stallMs ? .pausing : .stalled
-        } else {
-            phase = progress.awaitsCommit && idleMs < Self.commitWaitMs ? .pausing : .completing
+            if now >= end { (phase, mark) = (.stalled, (progress.logEnd, now)) }
+        } else if !progress.awaitsCommit || end.milliseconds(since: now) <= Self.stallMs - Self.commitWaitMs {
+            phase = .completing
         }
         return phase == .completing
     }
 
     /// The partition has a new state with the same next leader, so the controller can no longer grant an earlier request.
-    mutating func partitionChanged() { if phase == .completing { phase = .pausing } }
+    mutating func partitionChanged() { if phase == .completing { (phase, pauseEnd) = (.pausing, nil) } }
 }

@@ -351,6 +351,8 @@ package struct LeaderReplica: Sendable {
     /// Below the minimum ISR, followers outside it may be eligible leaders (KIP-966).
     private func successors(running: [BrokerID]) -> [Follower] { followers.filter { $0.standing != .out || isBelowMinimum && running.contains($0.id) } }
 
+    var hasCompleteFollower: Bool { followers.contains { $0.standing == .inSync && $0.report.end >= endOffset } }
+
     func hasSuccessors(running: [BrokerID]) -> Bool { !successors(running: running).isEmpty }
 
     func lagOfSuccessors(running: [BrokerID]) -> Int64 { successors(running: running).reduce(0) { $0 + max(0, promisedEnd - $1.report.end) } }

@@ -264,6 +264,12 @@ struct ReplicaState: Sendable {
         let progress: Handover.Progress? = leader?.progress(of: next)
         let isComplete: Bool = handover?.step(progress, at: now) == true
         blockWritesForHandover()
+        // A broker that stops cannot wait. Once this follower has left the ISR, the controller names another.
+        if handover?.phase == .stalled, proposalInFlight == nil, leader?.isStopping == true,
+            leader?.hasCompleteFollower == true
+        {
+            return step(.checked(at: now, stalled: [next]), proposingFor: key).proposal
+        }
         return isComplete
             ? PartitionProposal(
                 partition: key, leaderEpoch: leaderEpoch, partitionEpoch: partitionEpoch, isr: []) : nil

@@ -104,6 +104,34 @@ struct ReplicaStateTests {
         #expect(completesHandover(atMs: 3001))
     }
 
+    @Test mutating func `a next leader that advances too slowly holds the writes only once`() {
+        beginHandover()
+        _ = replica.appended(10..<100, byteCount: 1, journalWrite: 1)
+        _ = replica.journalWritten(upTo: 1)
+        for second in Int64(0)..<20 {
+            _ = report(Offset(10 + second))
+            #expect(!completesHandover(atMs: 1000 * second))
+            #expect((replica.writeError(id) != nil) == (second < 2))
+        }
+        _ = report(100)
+        #expect([20_000, 20_002].map { completesHandover(atMs: $0) } == [false, true])
+    }
+
+    @Test(arguments: [false, true])
+    mutating func `a leader that stops drops a slow next leader, if another follower is complete`(
+        isStopping: Bool
+    ) {
+        (assigned.replicas, assigned.isr) = ([1, 2, 3], [1, 2, 3])
+        assigned.directories = [.zero, .zero, .zero]
+        beginHandover()
+        _ = report(9)
+        _ = replica.step(.reported(by: 3, FollowerReport(end: 10, durable: 10), at: now), proposingFor: key)
+        if isStopping { _ = replica.prepareShutdown(running: [2, 3]) }
+        #expect(!completesHandover(atMs: 0))
+        let proposal = replica.advanceHandover(of: key, at: now.adding(milliseconds: Handover.stallMs))
+        #expect(proposal?.isr.map(\.broker) == (isStopping ? [1, 3] : nil))
+    }
+
     @Test mutating func `a handover is requested again after another change, and can be abandoned`() {
         beginHandover()
         _ = report(10)
