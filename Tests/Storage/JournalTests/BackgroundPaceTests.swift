@@ -86,11 +86,12 @@ struct BackgroundPaceTests {
         #expect(device.run(seconds: 10).rate > 105e6)
     }
 
-    @Test func `on a device that stays busy, the work still gets a share`() {
+    @Test func `on a device that stays busy, a replica gets a share, which rises`() {
         var device = LoadedDevice()
         device.producedPerMs = 140_000
-        device.run(seconds: 10)
-        #expect((10e6...100e6).contains(device.run(seconds: 10).rate))
+        #expect((5e6...20e6).contains(device.run(seconds: 30).rate))
+        device.run(seconds: 70)
+        #expect(device.run(seconds: 20).rate > 25e6)
     }
 
     @Test func `a stalled device does not speed it up`() {
