@@ -16,12 +16,14 @@ package struct MirroredTopic: Equatable, Sendable {
     package let lostEnds: Set<Int32>
     /// Those with the fault `missedTombstones`.
     package let missedTombstones: Set<Int32>
+    /// It has the fault `unverified`.
+    package let isUnverified: Bool
 
     package init(
         name: String, sourceID: TopicID, targetID: TopicID, partitionCount: Int, tombstoneRetentionMs: Int64?,
-        lostEnds: Set<Int32> = [], missedTombstones: Set<Int32> = []
+        lostEnds: Set<Int32> = [], missedTombstones: Set<Int32> = [], isUnverified: Bool = false
     ) {
-        (self.lostEnds, self.missedTombstones) = (lostEnds, missedTombstones)
+        (self.lostEnds, self.missedTombstones, self.isUnverified) = (lostEnds, missedTombstones, isUnverified)
         (self.name, self.sourceID, self.targetID) = (name, sourceID, targetID)
         (self.partitionCount, self.tombstoneRetentionMs) = (partitionCount, tombstoneRetentionMs)
     }
@@ -159,16 +161,18 @@ package struct PartitionCopy: Sendable {
         guard awaitsSearch, case .due(let isSecond) = repair else { return }
         tombstones = TombstoneWatch()
         tombstones.resume(after: clock.milliseconds)
+        // Unless the histories were compared, the source may have lost the end of its log and written it anew.
+        let mayBeLost: Bool = found.mayBeLost || isHistoryUnverified || topic.isUnverified
         // The first search may have relied on tombstones that the source removes before they are copied.
-        if !isSecond, !found.mayBeLost, next < found.end {
+        if !isSecond, !mayBeLost, next < found.end {
             repair = .filling(found)
             return
         }
         repair = found.keys.isEmpty ? .verified : .failed
         if repair == .verified { return }
         warnings.append(
-            found.mayBeLost
-                ? "the target keeps \(found.keys.count) keys that the source lacks; the source has lost a segment, so this may be their only copy"
+            mayBeLost
+                ? "the target keeps \(found.keys.count) keys that the source lacks; the source may have lost them, so this may be their only copy"
                 : "the target has \(found.keys.count) of the keys that the source has deleted; delete the topic on the target and copy it again"
         )
     }

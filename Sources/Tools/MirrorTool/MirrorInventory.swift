@@ -122,7 +122,7 @@ struct MirrorInventory {
                 missedTombstones: Set(
                     faults.filter { $0.kind == .missedTombstones }.flatMap {
                         $0.partition.map { [$0] } ?? Array(0..<Int32(target.partitions.count))
-                    }))
+                    }), isUnverified: has(.unverified))
         }
 
     }

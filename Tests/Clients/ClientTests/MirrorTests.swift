@@ -118,7 +118,7 @@ struct MirrorTests {
     func `missed tombstones fill the gap, and a second search decides`(isKeyLeft: Bool) throws {
         var (copy, found) = (copy(tombstoneRetentionMs: 5000), MirrorRun.Deletions())
         resume(&copy)
-        fetch(response([7], end: 8), into: &copy, clock: 9000)
+        fetch(response([4, 7], end: 8), into: &copy, clock: 9000)
         #expect(copy.awaitsSearch && copy.runs.isEmpty)
         (found.keys, found.end) = ([[1], [2]], 8)
         copy.searched(found, beganAt: Timestamp(milliseconds: 9000))
@@ -131,6 +131,16 @@ struct MirrorTests {
         // Either way, the next lag is noticed.
         fetch(response([20], end: 21), into: &copy, clock: 20_000)
         #expect(copy.awaitsSearch)
+    }
+
+    @Test func `no key is deleted from a copy whose history could not be compared`() {
+        var (copy, found) = (copy(tombstoneRetentionMs: 5000), MirrorRun.Deletions())
+        copy.found(targetEnd: 2)
+        copy.found(targetTail: response([1], end: 2), at: start)
+        fetch(response([7], end: 8), into: &copy, clock: 9000)
+        (found.keys, found.end) = ([[1]], 8)
+        copy.searched(found, beganAt: Timestamp(milliseconds: 9000))
+        #expect(copy.isHistoryUnverified && copy.repair == .failed)
     }
 
     @Test(arguments: [Int64(0), 9000])
