@@ -129,8 +129,10 @@ struct TopicReassign: ParsableCommand {
                 let view = try session.refresh(topics: [name])
                 let isShown = cancel || plan.allSatisfy { view[TopicPartition(topic: name, partition: $0.partition)].map { Set($0.replicas) } == Set($0.replicas) }
                 looks += 1
-                // Somebody else may have moved them on.
-                if isShown || looks > 40 { return }
+                if isShown { return }
+                if looks > 100 || view.topics[name]?.error == .unknownTopicOrPartition {
+                    throw Failure.failed("\(name): the reassignment was cancelled or replaced, or the topic was deleted; see 'needletail topic describe'")
+                }
             }
             try warning.check(response, session)
             usleep(50_000)
@@ -172,7 +174,12 @@ struct TopicElect: ParsableCommand {
         for (topic, answer) in answers where answer.errorCode != 0 && ErrorCode.of(answer.errorCode) != .electionNotNeeded {
             complain("\(topic)-\(answer.partitionId): \(brokerProblem(.of(answer.errorCode), answer.errorMessage))")
         }
-        print("elected a new leader for \(count(elected.count, "partition"))")
+        let places = elected.map { TopicPartition(topic: $0.0, partition: $0.1.partitionId) }
+        let pending = unclean ? 0 : try countHandovers(in: places, session)
+        print("elected a new leader for \(count(elected.count - pending, "partition"))")
+        if pending > 0 {
+            complain("warning: in \(count(pending, "partition")), the preferred replica leads only once it has caught up; see 'needletail topic describe'")
+        }
         if unclean, !elected.isEmpty {
             complain("warning: a transaction whose marker is lost takes the outcome of its producer's next one; see 'Lost transaction markers' in the manual")
         }
@@ -181,5 +188,16 @@ struct TopicElect: ParsableCommand {
         if failed > 0 {
             throw Failure.failed("the election failed for \(count(failed, "partition")); run 'needletail cluster status' to find replicas that are down, demoted, in maintenance or out of sync. A disk that was slow gets no leaderships for 30 s")
         }
+    }
+
+    /// The broker that is asked may learn of a new leader a moment after the controller.
+    private func countHandovers(in places: [TopicPartition], _ session: AdminSession) throws -> Int {
+        var pending = places
+        for attempt in 0..<4 where !pending.isEmpty {
+            if attempt > 0 { usleep(50_000) }
+            let view = try session.refresh(topics: Set(pending.map(\.topic)).sorted())
+            pending.removeAll { view[$0]?.leader.value == view[$0]?.replicas.first }
+        }
+        return pending.count
     }
 }
