@@ -163,11 +163,9 @@ package struct PartitionCopy: Sendable {
         tombstones.resume(after: clock.milliseconds)
         // Unless the histories were compared, the source may have lost the end of its log and written it anew.
         let mayBeLost: Bool = found.mayBeLost || isHistoryUnverified || topic.isUnverified
-        // The first search may have relied on tombstones that the source removes before they are copied.
-        if !isSecond, !mayBeLost, next < found.end {
-            repair = .filling(found)
-            return
-        }
+        // The first search may have relied on tombstones that the source removes before they are copied. The copy also
+        // advances in between, or a search that outlasts the tombstone retention would raise the same alarm forever.
+        guard isSecond else { return repair = .filling(mayBeLost ? MirrorRun.Deletions() : found) }
         repair = found.keys.isEmpty ? .verified : .failed
         if repair == .verified { return }
         warnings.append(

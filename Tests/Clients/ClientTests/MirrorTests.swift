@@ -140,6 +140,9 @@ struct MirrorTests {
         fetch(response([7], end: 8), into: &copy, clock: 9000)
         (found.keys, found.end) = ([[1]], 8)
         copy.searched(found, beganAt: Timestamp(milliseconds: 9000))
+        fetch(response([7], end: 8), into: &copy, clock: 20_000)
+        #expect(copy.written().recordCount == 1)
+        copy.searched(found, beganAt: Timestamp(milliseconds: 20_000))
         #expect(copy.isHistoryUnverified && copy.repair == .failed)
     }
 

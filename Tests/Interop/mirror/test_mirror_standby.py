@@ -343,7 +343,7 @@ def test_damage_is_shown_without_the_process_that_found_it(new_cluster):
     mirror(source, standby, "--once", code=1)
     source.crash()
 
-    expected = {"keyed": ["unverified:0"], "outrun": ["skipped:0"]}
+    expected = {"keyed": ["missed-tombstones:0", "unverified:0"], "outrun": ["skipped:0"]}
     assert {topic: row["faults"] for topic, row in status(standby).items()} == expected | {
         "recreated": ["source-replaced"]
     }
