@@ -161,7 +161,7 @@ package struct PartitionCopy: Sendable {
         guard awaitsSearch, case .due(let isSecond) = repair else { return }
         tombstones = TombstoneWatch()
         tombstones.resume(after: clock.milliseconds)
-        // Unless the histories were compared, the source may have lost the end of its log and written it anew.
+        // Unless the histories were compared, the source may have lost the end of its log and reused its offsets.
         let mayBeLost: Bool = found.mayBeLost || isHistoryUnverified || topic.isUnverified
         // The first search may have relied on tombstones that the source removes before they are copied. The copy also
         // advances in between, or a search that outlasts the tombstone retention would raise the same alarm forever.
