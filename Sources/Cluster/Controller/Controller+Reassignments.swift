@@ -54,8 +54,8 @@ extension Controller {
                     "Unable to revert partition assignment for \(move.topic):\(move.partition) because it would require an unclean "
                         + "leader election.")
             }
-            // A new replica that leads must hand over, as at the end of a move.
-            if state.adding.contains(state.leader), !next.isr.isEmpty {
+            // A new replica that is in sync may lead, or count towards the minimum ISR. It leaves as at the end of a move.
+            if state.adding.contains(where: state.isr.contains), !next.isr.isEmpty {
                 let original: [BrokerID] = next.replicas
                 next = state
                 next.move(to: original) { _ in ReplicaDirectory.unassigned }
@@ -174,13 +174,17 @@ extension PartitionState {
         (adding, removing) = ([], [])
     }
 
-    /// Once all that are to stay are in sync, the others go.
-    mutating func finishMove() {
-        guard isMoving else { return }
+    /// Once the new replicas are in sync, the old ones go, unless the committed records would then have too few copies.
+    /// - Parameter complete: the replicas that have had all committed records until now.
+    mutating func finishMove(inSyncMin: Int, complete: @autoclosure () -> [BrokerID]) {
+        guard isMoving, adding.allSatisfy({ removing.contains($0) || isr.contains($0) }) else { return }
         let staying = replicas.filter { !removing.contains($0) }
-        guard adding.allSatisfy({ removing.contains($0) || isr.contains($0) }), isr.contains(where: staying.contains) else { return }
-        // Lowering the replication factor must not delete in-sync replicas in favour of lagging ones.
-        if adding.count < removing.count, !staying.allSatisfy(isr.contains) { return }
+        let required: Int =
+            // Lowering the replication factor must not delete in-sync replicas in favour of lagging ones.
+            adding.count < removing.count
+            ? staying.count
+            : complete().contains(where: removing.contains) ? Redundancy.requiredInSync(inSyncMin, of: staying.count) : 1
+        guard staying.count(where: isr.contains) >= required else { return }
         keep(staying.contains)
         (adding, removing) = ([], [])
     }

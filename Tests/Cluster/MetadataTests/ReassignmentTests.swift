@@ -61,6 +61,20 @@ struct ReassignmentTests {
         #expect((state.leader, state.leaderEpoch) == (3, 1))
     }
 
+    @Test(arguments: [false, true])
+    func `a replica stays while the committed records have too few copies without it`(isCancelled: Bool) throws {
+        var cluster = try cluster([1, 2, 3])
+        #expect(try cluster.set(.topic("a"), "min.insync.replicas", "2") == nil)
+        try sync(&cluster, [1])
+        #expect(try move(&cluster, to: [4, 2, 3]) == nil)
+        try sync(&cluster, [1, 4])
+        if isCancelled { #expect(try move(&cluster, to: nil) == nil) }
+        #expect(try cluster.partition("a").isr.sorted() == [1, 4])
+        try sync(&cluster, [1, 2, 4])
+        let state = try cluster.partition("a")
+        #expect(!state.isMoving && state.isr.sorted() == (isCancelled ? [1, 2] : [2, 4]))
+    }
+
     @Test func `a move is taken back`() throws {
         var cluster = try cluster([1])
         #expect(try move(&cluster, to: nil)?.code == .noReassignmentInProgress)
