@@ -24,7 +24,7 @@ package struct DeviceEstimate: Sendable {
     private static let proofLifeMs: Int64 = 60_000
     /// The time over which `saturation` is averaged.
     private static let saturationMs: Double = 30_000
-    /// A proven limit rises only to a rate that has lasted so long.
+    /// A limit rises only to a rate that has lasted so long, since a volume allows short bursts above it.
     private static let sustainedSamples: Int = 3
     private static let peakSamples: Int = 10
 
@@ -46,12 +46,11 @@ package struct DeviceEstimate: Sendable {
     package private(set) var saturation: Double = 0
     /// Writes have queued recently, so that `limits` are more than the highest demand so far.
     package private(set) var knowsLimits: Bool = false
-    /// They have done so in the last minute while operations were spare, which leaves no doubt about the bandwidth.
-    private var isBandwidthProven: Bool = false
     /// How much of `limits.bytes` to use. The rest absorbs bursts. Writes also queue for operations, and the estimate may
     /// then be far too low, so without a proof this keeps rising until writes take longer than they did.
     private(set) var usableShare: Double = DeviceEstimate.safeShare
     private var safeWriteMs: Double = 0
+    /// Until then, a queue while operations were spare leaves no doubt about the bandwidth.
     private var proofExpiry: Instant = Instant(nanoseconds: .min)
     private var last: (counters: DeviceCounters, commits: CommitTimes, time: Instant)?
     private var recent: [Rates] = [Rates()]
@@ -129,9 +128,9 @@ package struct DeviceEstimate: Sendable {
             limits.operations *= 1.01
         }
         if isQueueing || roundMs > 0 { limitExpiry = now.adding(milliseconds: Self.limitLifeMs) }
-        (knowsLimits, isBandwidthProven) = (now < limitExpiry, now < proofExpiry)
+        knowsLimits = now < limitExpiry
         usableShare += 0.003
-        if !knowsLimits || isBandwidthProven || writeMs > safeWriteMs + 2 * (latencyMs ?? 0) {
+        if !knowsLimits || now < proofExpiry || writeMs > safeWriteMs + 2 * (latencyMs ?? 0) {
             (usableShare, safeWriteMs) = (Self.safeShare, writeMs)
         }
         safeWriteMs = min(safeWriteMs, writeMs)
@@ -151,8 +150,7 @@ package struct DeviceEstimate: Sendable {
         rates = Rates(bytes: (old.bytes + new.bytes) / 2, operations: (old.operations + new.operations) / 2)
         recent = recent.suffix(Self.peakSamples) + [new]
         peakBytes = zip(recent, recent.dropFirst()).map { ($0.bytes + $1.bytes) / 2 }.max() ?? 0
-        // A volume allows short bursts above its limits.
-        let sustained: ArraySlice<Rates> = recent.suffix(isBandwidthProven ? Self.sustainedSamples : 2)
+        let sustained: ArraySlice<Rates> = recent.suffix(Self.sustainedSamples)
         limits.bytes = max(limits.bytes, sustained.map(\.bytes).min() ?? 0)
         limits.operations = max(limits.operations, sustained.map(\.operations).min() ?? 0)
     }
@@ -165,10 +163,10 @@ package struct DeviceEstimate: Sendable {
             limits.bytes += (rates.bytes - limits.bytes) / 2
             return proofExpiry = now.adding(milliseconds: Self.proofLifeMs)
         }
-        // Otherwise the limit that is more nearly reached explains it. If neither is near, both have fallen.
+        // Otherwise a limit is spared only if it is far, and the other one explains the queue.
         let use: Double = max(bytes, operations)
         let factor: Double = 1 - (1 - min(1, use)) / 8
-        if bytes == use || use < 0.8 { limits.bytes *= factor }
-        if operations == use || use < 0.8 { limits.operations *= factor }
+        if bytes >= 0.8 || use < 0.8 { limits.bytes *= factor }
+        limits.operations *= factor
     }
 }

@@ -234,6 +234,18 @@ struct WriteBudgetTests {
         #expect(abs(device.limits.bytes - 131e6) < 1e6)
     }
 
+    @Test func `a bandwidth that a burst has raised falls again, although the operations are steady too`() {
+        var (device, counters) = (
+            DeviceEstimate(), DeviceCounters(bytes: 0, operations: 100, writes: 100, writeMs: 120)
+        )
+        for period in Int64(0)..<200 {
+            let writes: Int64 = 60 + period % 8 / 4 * 8
+            counters.add(writes: writes, bytes: (period < 5 ? 1_950_000 : 1_600_000) / writes, ms: 10)
+            device.add(counters, at: Instant(nanoseconds: period * 100_000_000))
+        }
+        #expect(abs(device.limits.bytes / 16e6 - 1) < 0.05)
+    }
+
     @Test func `counters that wrap change no estimate`() {
         var device = DeviceEstimate()
         device.add(
