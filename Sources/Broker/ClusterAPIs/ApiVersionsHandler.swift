@@ -69,11 +69,12 @@ struct ApiVersionsHandler: AnyBrokerHandler {
     }
 
     /// The client wants another cluster or broker, whose address this broker now has (KIP-1242). A broker that
-    /// forwards is never the wrong one, and at a shared address a new bootstrap would not help.
+    /// forwards is the wrong one only for a peer, and at a shared address a new bootstrap would not help.
     private func isMisrouted(_ request: ApiVersionsRequest, _ origin: RequestOrigin) -> Bool {
         if let clusterID = request.clusterId, clusterID != loop.broker.clusterID { return true }
-        return request.nodeId >= 0 && request.nodeId != loop.nodeID.value
-            && !loop.routes.forwards(origin.listener) && !loop.routes.isShared(origin.listener)
+        guard request.nodeId >= 0, request.nodeId != loop.nodeID.value else { return false }
+        return request.clientSoftwareName == PeerConnections.softwareName
+            || !loop.routes.forwards(origin.listener) && !loop.routes.isShared(origin.listener)
     }
 
     /// Letters, digits, dots and dashes, with a letter or digit at both ends.

@@ -87,6 +87,7 @@ struct PeerClient<Question> {
     static var softwareName: String { PeerConnections.softwareName }
 
     private let clientID: String
+    private let clusterID: String
     private var lanes = [PeerLane: Lane]()
     private var dials = [UInt64: PeerLane]()
     private var owners = [UInt64: PeerLane]()  // By connection.
@@ -104,8 +105,8 @@ struct PeerClient<Question> {
     private static var pauseMs: ClosedRange<Int64> { 50...1000 }
     private static var greetingMs: Int64 { 5000 }
 
-    init(clientID: String, chance: SeededGenerator, now: Instant) {
-        self.clientID = clientID
+    init(clientID: String, clusterID: String, chance: SeededGenerator, now: Instant) {
+        (self.clientID, self.clusterID) = (clientID, clusterID)
         self.chance = chance
         timers = TimerWheel(now: now)
     }
@@ -239,7 +240,7 @@ struct PeerClient<Question> {
         owners[connection.id] = lane.name
         lane.state = .connected(connection)
         lane.handshakeAt = now
-        var hello = ApiVersionsRequest(clientSoftwareName: Self.softwareName)
+        var hello = ApiVersionsRequest(clientSoftwareName: Self.softwareName, clusterId: clusterID, nodeId: lane.name.broker.value)
         if let origin = lane.origin { (hello.forwardedPrincipal, hello.forwardedAddress) = (origin.principal.name.text, origin.address) }
         lane.link = Link(
             id: LinkID(Int(token)), endpoint: Endpoint(host: connection.peer, port: 0), clientID: clientID, hello: hello,

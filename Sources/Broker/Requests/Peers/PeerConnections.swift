@@ -75,7 +75,8 @@ package final class PeerConnections: LoopService {
         dialer = PeerDialer(loop: loop)
         frameLengths = 4...max(EncodedResponse.bytesMax, 2 * loop.broker.config.socketRequestMaxBytes)
         client = PeerClient(
-            clientID: "broker-\(loop.nodeID)", chance: SeededGenerator(seed: seed), now: loop.now)
+            clientID: "broker-\(loop.nodeID)", clusterID: loop.broker.clusterID,
+            chance: SeededGenerator(seed: seed), now: loop.now)
     }
 
     // MARK: - Requests

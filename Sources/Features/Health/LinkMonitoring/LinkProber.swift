@@ -6,7 +6,8 @@ import Partitions
 import Requests
 import Vocabulary
 
-/// Tests the links to suspect brokers, and publishes those that are down. A healthy cluster sends no probes.
+/// Tests the links to suspect brokers, and publishes those that are down. A healthy cluster sends probes only
+/// after a broker has started, which reveals a wrong address before a write fails.
 ///
 /// A late Fetch or marker has many causes. A probe is an ApiVersions request, which waits for nothing, and it is
 /// padded in both directions so that a link that drops only large packets fails it too.
@@ -47,6 +48,7 @@ final class LinkProber {
     private let loop: LoopEnvironment
     private let peers: PeerConnections
     private var links: [BrokerID: Link] = [:]
+    private var probedEpochs: [BrokerID: Int64] = [:]
 
     init(loop: LoopEnvironment, peers: PeerConnections) {
         self.loop = loop
@@ -103,6 +105,10 @@ final class LinkProber {
 
     private func suspects() -> Set<BrokerID> {
         var suspects = loop.broker.health.takeSuspects()
+        let neighbors: [BrokerID] = neighbors
+        for id in neighbors where exchange(&probedEpochs[id], with: epoch(of: id)) != epoch(of: id) {
+            suspects.insert(id)
+        }
         // No request uses the broken link of a demoted broker, so only probes can show whether it has healed.
         for (id, demotion) in loop.topology.image.demotions {
             if id == loop.nodeID { suspects.formUnion(demotion.cannotReach) }
