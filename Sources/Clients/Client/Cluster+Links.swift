@@ -108,12 +108,16 @@ extension Cluster {
     /// A line for each broker whose advertised address has given no working connection for a while, although requests wait for one.
     package func unreachableBrokers(at now: Instant) -> [BrokerID: String] {
         peers.reduce(into: [:]) { found, entry in
-            guard let (since, failure) = entry.value.dialing, now.milliseconds(since: since) >= 4000, !entry.value.queue.isEmpty,
-                let id = entry.key.broker, let address = view.brokers[id]
+            guard let since = entry.value.dialing?.0, now.milliseconds(since: since) >= 4000, !entry.value.queue.isEmpty, let id = entry.key.broker
             else { return }
-            found[id] =
-                "cannot reach broker \(id) at \(address) from here: \(failure ?? "no response"); check that it runs, and its advertised.listeners"
+            found[id] = reachProblem(of: entry.key)
         }
+    }
+
+    /// Nil if the last connection to that broker has worked.
+    package func reachProblem(of target: Target) -> String? {
+        guard let (_, failure) = peers[target]?.dialing, let id = target.broker, let address = view.brokers[id] else { return nil }
+        return "cannot reach broker \(id) at \(address) from here: \(failure ?? "no response"); check that it runs, and its advertised.listeners"
     }
 
     /// Fails the target's calls, sent or not. The next call connects without a backoff.

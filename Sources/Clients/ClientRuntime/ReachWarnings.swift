@@ -13,8 +13,17 @@ package struct ReachWarnings {
     package mutating func check(_ cluster: Cluster) {
         guard case let time = now(), time >= nextCheck else { return }
         nextCheck = time.adding(milliseconds: 250)
-        for (id, line) in cluster.unreachableBrokers(at: time) where reported.insert(id).inserted {
-            complain("warning: \(line)")
+        for (id, line) in cluster.unreachableBrokers(at: time) { warn(line, about: id) }
+    }
+
+    /// For a command that goes on without the response.
+    package mutating func callFailed(to target: Cluster.Target, _ cluster: Cluster) {
+        if case .broker(let id) = target, let line = cluster.reachProblem(of: target) {
+            warn(line, about: id)
         }
+    }
+
+    private mutating func warn(_ line: String, about id: BrokerID) {
+        if reported.insert(id).inserted { complain("warning: \(line)") }
     }
 }

@@ -38,6 +38,10 @@ package final class SocketDriver<Machine: ClientMachine> {
     /// Connections whose TLS session holds input that the poller does not report.
     private var unread: [UInt64] = []
     private var events: [PollEvent] = []
+    /// When a connection that is still opening goes on to its host's next address, as if IPv6 drops packets.
+    private var attemptEnds: [UInt64: Instant] = [:]
+    /// Addresses that have taken longer than that. They are tried last, and without that limit.
+    private var slowAddresses: Set<String> = []
 
     package init(_ machines: [Machine], tls: TLSContext?, poller: any Poller) {
         (self.machines, self.tls, self.poller) = (machines, tls, poller)
@@ -66,7 +70,7 @@ package final class SocketDriver<Machine: ClientMachine> {
     /// Waits for something to happen, at most until `limit`, and deals with it.
     package func turn(until limit: Instant = .distantFuture) {
         flush()
-        let due = min(limit, wakes.min() ?? .distantFuture, resolver.nextDue ?? .distantFuture)
+        let due = min(limit, wakes.min() ?? .distantFuture, resolver.nextDue ?? .distantFuture, attemptEnds.values.min() ?? .distantFuture)
         events.removeAll(keepingCapacity: true)
         poller.wait(timeoutMs: unread.isEmpty ? timeoutMs(until: due) : 0, &events)
         readable = []
@@ -78,6 +82,7 @@ package final class SocketDriver<Machine: ClientMachine> {
         for event in events { happened(event) }
         let time = now()
         if readable.remove(resolver.descriptor) != nil || resolver.nextDue ?? .distantFuture <= time { advanceLookups() }
+        for (key, end) in attemptEnds where end <= time { endAttempt(key) }
         for index in wakes.indices where wakes[index] <= time { step(index, .woke) }
         flush()
     }
@@ -108,6 +113,14 @@ package final class SocketDriver<Machine: ClientMachine> {
         guard socket.isOpen else { return }
         step(place.machine, .opened(place.link))
         if socket.hasBufferedInput { read(key) }
+    }
+
+    private func endAttempt(_ key: UInt64) {
+        attemptEnds[key] = nil
+        guard let (socket, place) = sockets[key], !socket.isConnected, let endpoint = endpoints[place] else { return }
+        slowAddresses.insert(socket.host)
+        drop(key)
+        connect(place, socket.untriedAddresses + [socket.host], endpoint)
     }
 
     /// Reads until nothing is left, but not for ever: others wait.
@@ -190,6 +203,7 @@ package final class SocketDriver<Machine: ClientMachine> {
     }
 
     private func connect(_ place: Place, _ addresses: [String], _ endpoint: Endpoint) {
+        let addresses: [String] = addresses.filter { !slowAddresses.contains($0) } + addresses.filter(slowAddresses.contains)
         do throws(SystemError) {
             let socket = try Socket(host: addresses[0], port: endpoint.port)
             socket.untriedAddresses = Array(addresses.dropFirst())
@@ -198,6 +212,7 @@ package final class SocketDriver<Machine: ClientMachine> {
             lastKey += 1
             sockets[lastKey] = (socket, place)
             keys[place] = lastKey
+            if addresses.count > 1, !slowAddresses.contains(addresses[0]) { attemptEnds[lastKey] = now().adding(milliseconds: 500) }
             _ = poller.add(socket.fd, key: lastKey, writes: true)
         } catch {
             if addresses.count > 1 { return connect(place, Array(addresses.dropFirst()), endpoint) }

@@ -24,11 +24,14 @@ package struct VersionSurvey {
         cluster = try session.describeNodes()
         let request = ApiVersionsRequest(clientSoftwareName: "needletail", clientSoftwareVersion: "1")
         var levels = [Self.level(in: try session.call(request, to: .any))]
-        let running = cluster.brokers.filter { !$0.isFenced }.map(\.brokerId)
+        let running = cluster.brokers.filter { !$0.isFenced }
         let results = try session.callEach(
-            request, to: running.map { .broker(BrokerID($0)) }, withinMs: Self.responseMs)
-        for (id, result) in zip(running, results) {
+            request, to: running.map { .broker(BrokerID($0.brokerId)) }, withinMs: Self.responseMs)
+        for (broker, result) in zip(running, results) {
+            let id: Int32 = broker.brokerId
             switch result {
+            case .failure(.timedOut):
+                unreachable[id] = "no response from \(Endpoint(host: broker.host, port: broker.port))"
             case .failure(let error): unreachable[id] = "\(error)"
             case .success(let response):
                 let range = response.supportedFeatures.first { $0.name == MetadataVersion.feature }

@@ -1,5 +1,6 @@
 """A wrong address is named within seconds, with the property to change."""
 
+import socket
 import socketserver
 import subprocess
 import threading
@@ -7,7 +8,7 @@ from contextlib import closing
 
 import pytest
 
-from Support.broker import BrokerDied, eventually, free_port, needletail
+from Support.broker import BrokerDied, binary, eventually, free_port, needletail
 from Support.cluster import Cluster, logged
 from Support.faults.isolation import needs_namespaces, private_network, with_mounts
 
@@ -67,6 +68,32 @@ def test_other_commands_name_it_too(misadvertised, command):
     assert done.returncode != 0 and wrong in output and "advertised.listeners" in output, output
 
 
+def test_a_report_that_does_without_the_broker_names_it_too(misadvertised):
+    bootstrap, wrong = misadvertised
+    assert f"cannot reach broker 1 at {wrong}" in needletail("topic", "describe", "t", "-b", bootstrap).stderr
+
+
+def test_status_and_a_worker_name_an_address_that_does_not_respond(misadvertised):
+    bootstrap, wrong = misadvertised
+    with socket.create_server(("127.0.0.1", int(wrong.rpartition(":")[2]))):
+        done = needletail("cluster", "status", "--json", "-b", bootstrap)
+        assert done.returncode == 1 and f"no response from {wrong}" in done.stdout
+        command = [binary(), "queue", "work", "t", "--group", "q", "-b", bootstrap, "--", "true"]
+        with subprocess.Popen(["timeout", "20", *command], stderr=subprocess.PIPE, text=True) as worker:
+            assert any(f"cannot reach broker 1 at {wrong}" in line for line in worker.stderr)
+            worker.terminate()
+
+
+@needs_namespaces
+def test_a_command_goes_on_to_the_next_address_if_one_drops_packets(make_broker, tmp_path):
+    (tmp_path / "hosts").write_text("127.0.0.1 broker1\n127.0.0.2 broker1\n")
+    with private_network():
+        make_broker(listeners="PLAINTEXT://127.0.0.2:9092")
+        subprocess.run("iptables -A INPUT -d 127.0.0.1 -p tcp --dport 9092 -j DROP".split(), check=True)
+        prefix = with_mounts(["--bind", tmp_path / "hosts", "/etc/hosts"])
+        assert subprocess.run([*prefix, binary(), "topic", "list", "-b", "broker1:9092"], check=False).returncode == 0
+
+
 def test_so_does_produce_behind_a_port_forwarder_without_a_target(misadvertised):
     bootstrap, wrong = misadvertised
     address = ("127.0.0.1", int(wrong.rpartition(":")[2]))
@@ -99,4 +126,21 @@ def test_status_fails_if_brokers_share_the_address_that_they_replicate_through(t
             }
         cluster.start()
         eventually(lambda: cluster.tool("cluster", "status", code=None).count(f"INSIDE://{shared}") == 3)
+        assert "advertised.listeners" in cluster.tool("cluster", "status", code=1)
+
+
+@pytest.mark.parametrize("fault", ["closed", "rotated"])
+def test_status_finds_wrong_addresses_between_brokers_before_the_first_write(tmp_path, fault):
+    with closing(Cluster(tmp_path, 3)) as cluster:
+        ports = [free_port() for _ in cluster.servers]
+        advertised = ports[1:] + ports[:1] if fault == "rotated" else [free_port() for _ in ports]
+        for server, port, told in zip(cluster.servers, ports, advertised, strict=True):
+            server.properties["listeners"] += f",INSIDE://127.0.0.1:{port}"
+            server.properties |= {
+                "advertised.listeners": f"PLAINTEXT://{server.bootstrap},INSIDE://127.0.0.1:{told}",
+                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,INSIDE:PLAINTEXT",
+                "inter.broker.listener.name": "INSIDE",
+            }
+        cluster.start()
+        eventually(lambda: f"127.0.0.1:{advertised[0]}" in cluster.tool("cluster", "status", code=None))
         assert "advertised.listeners" in cluster.tool("cluster", "status", code=1)

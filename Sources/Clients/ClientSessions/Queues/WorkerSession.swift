@@ -135,7 +135,10 @@ package final class WorkerSession<Task>: ClientSession {
             failure ?? client.cluster.refusal(handshake: handshakeFailure.take()).map(SessionError.cluster)
             ?? client.failure.map { .topic(topic, $0) }
         let problem =
-            isTopicMissing ? "the topic does not exist" : client.problem?.description ?? client.cluster.outage
+            isTopicMissing
+            ? "the topic does not exist"
+            : client.cluster.unreachableBrokers(at: now).values.min() ?? client.problem?.description
+                ?? client.cluster.outage
         if failure == nil { reports.warn(outage.update(problem, at: now)) }
         return effects + [.wake(at: min(nextLeaseCheck, now.adding(milliseconds: Self.tickMs)))]
     }

@@ -117,6 +117,9 @@ package final class AdminSession: MetadataConnection {
         toleratesRefusals = optionalMs != nil
         defer { toleratesRefusals = false }
         let results: [Result<Request.Response, ClientError>] = try driver.responses(to: calls, withinMs: optionalMs ?? detailTimeoutMs + 1000, wait: poll)
+        for case ((_, let target), .failure) in zip(calls, results) where optionalMs != nil && outageTimeoutMs == nil {
+            reach.callFailed(to: target, driver.machines[0].cluster)
+        }
         for case .success(let response) in results where optionalMs == nil {
             guard let code = (response as? any ClusterScopedResponse)?.errorCode else { continue }
             if ErrorCode.of(code).isAuthorizationFailure { try ClientError.check(code) }
