@@ -1,3 +1,4 @@
+import Assembly
 import BrokerCore
 import BrokerRuntime
 import Host
