@@ -89,7 +89,7 @@ def test_a_command_goes_on_to_the_next_address_if_one_drops_packets(make_broker,
     (tmp_path / "hosts").write_text("127.0.0.1 broker1\n127.0.0.2 broker1\n")
     with private_network():
         make_broker(listeners="PLAINTEXT://127.0.0.2:9092")
-        subprocess.run("iptables -A INPUT -d 127.0.0.1 -p tcp --dport 9092 -j DROP".split(), check=True)
+        subprocess.run(["iptables", "-AINPUT", "-d127.0.0.1", "-ptcp", "--dport", "9092", "-jDROP"], check=True)
         prefix = with_mounts(["--bind", tmp_path / "hosts", "/etc/hosts"])
         assert subprocess.run([*prefix, binary(), "topic", "list", "-b", "broker1:9092"], check=False).returncode == 0
 
@@ -138,6 +138,7 @@ def test_status_finds_wrong_addresses_between_brokers_before_the_first_write(tmp
             server.properties["listeners"] += f",INSIDE://127.0.0.1:{port}"
             server.properties |= {
                 "advertised.listeners": f"PLAINTEXT://{server.bootstrap},INSIDE://127.0.0.1:{told}",
+                "broker.session.timeout.ms": "3000",
                 "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,INSIDE:PLAINTEXT",
                 "inter.broker.listener.name": "INSIDE",
             }
