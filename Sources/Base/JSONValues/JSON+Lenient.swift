@@ -10,8 +10,10 @@ extension JSON {
         let tokens = try text.span.withUnsafeBytes { bytes throws(SyntaxError) in
             try JSONTokens(bytes, syntax: syntax)
         }
-        return JSON(tokens.root, in: tokens)
+        return JSON(tokens)
     }
+
+    package init(_ tokens: JSONTokens) { self.init(tokens.root, in: tokens) }
 
     private init(_ token: JSONToken, in tokens: JSONTokens) {
         func child(_ index: Int) -> JSON { JSON(tokens.child(index, of: token), in: tokens) }

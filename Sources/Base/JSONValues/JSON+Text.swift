@@ -6,8 +6,12 @@ extension JSON {
         package let reason: String
         package let line: Int
         package let column: Int
-        /// The text may be valid, but is too deep or too large.
-        package var isOverLimit: Bool = false
+        /// The text may be valid, but exceeds this.
+        package var limit: Limit?
+
+        package enum Limit: Sendable { case depth, size, number }
+
+        package var isOverLimit: Bool { limit != nil }
     }
 
     private typealias Node = UnsafeMutablePointer<json_t>
@@ -76,7 +80,7 @@ extension JSON {
 
     private static func value(of node: Node, levels: Int) throws(SyntaxError) -> JSON {
         guard levels >= 0 else {
-            throw SyntaxError(reason: "nested too deeply", line: 1, column: 1, isOverLimit: true)
+            throw SyntaxError(reason: "nested too deeply", line: 1, column: 1, limit: .depth)
         }
         switch node.pointee.type {
         case JSON_OBJECT:

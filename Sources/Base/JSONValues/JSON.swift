@@ -1,7 +1,7 @@
 import Vocabulary
 
 /// A JSON value. Objects keep the order of their members.
-package indirect enum JSON: CustomStringConvertible, Sendable {
+package enum JSON: CustomStringConvertible, Sendable {
     case null
     case bool(Bool)
     case int(Int64)
@@ -14,35 +14,35 @@ package indirect enum JSON: CustomStringConvertible, Sendable {
 
     /// On one line. Jansson cannot write big integers, and leaves characters unescaped that terminals act on.
     package var description: String {
-        var text = ""
+        var text: [UInt8] = []
         write(&text)
-        return text
+        return String(decoding: text, as: UTF8.self)
     }
 
-    func write(_ text: inout String) {
+    package func write(_ text: inout [UInt8]) {
         switch self {
-        case .null: text += "null"
-        case .bool(let value): text += value ? "true" : "false"
-        case .int(let value): text += String(value)
-        case .bigInteger(let digits): text += digits
-        case .number(let value): text += value.isFinite ? String(value) : "null"
+        case .null: text.append(text: "null")
+        case .bool(let value): text.append(text: value ? "true" : "false")
+        case .int(let value): text.append(text: String(value))
+        case .bigInteger(let digits): text.append(text: digits)
+        case .number(let value): text.append(text: value.isFinite ? String(value) : "null")
         case .string(let value): Escape.appendJSON(value, to: &text)
         case .array(let values):
-            text += "["
+            text.append(UInt8(ascii: "["))
             for (index, value) in values.enumerated() {
-                if index > 0 { text += "," }
+                if index > 0 { text.append(UInt8(ascii: ",")) }
                 value.write(&text)
             }
-            text += "]"
+            text.append(UInt8(ascii: "]"))
         case .object(let pairs):
-            text += "{"
+            text.append(UInt8(ascii: "{"))
             for (index, (name, value)) in pairs.enumerated() {
-                if index > 0 { text += "," }
+                if index > 0 { text.append(UInt8(ascii: ",")) }
                 Escape.appendJSON(name, to: &text)
-                text += ":"
+                text.append(UInt8(ascii: ":"))
                 value.write(&text)
             }
-            text += "}"
+            text.append(UInt8(ascii: "}"))
         }
     }
 

@@ -3,7 +3,9 @@ struct JSONScanner {
     enum Failure: Error {
         case syntax, end, trailingText, encoding, surrogate, repeatedName, depth, size, numberSize
 
-        var isOverLimit: Bool { self == .depth || self == .size || self == .numberSize }
+        var limit: JSON.SyntaxError.Limit? {
+            [Failure.depth: .depth, .size: .size, .numberSize: .number][self]
+        }
 
         func reason(in syntax: JSONTokens.Syntax) -> String {
             switch self {

@@ -62,7 +62,7 @@ import Glibc
             throw JSON.SyntaxError(
                 reason: error.reason(in: syntax), line: 1 + before.count { $0 == newline },
                 column: 1 + before.reversed().prefix { $0 != newline }.count { $0 & 0xC0 != 0x80 },
-                isOverLimit: error.isOverLimit)
+                limit: error.limit)
         }
         tokens = scanner.tokens
         storage = copy
@@ -71,6 +71,11 @@ import Glibc
     deinit { storage.deallocate() }
 
     package var count: Int { tokens.count + 1 }
+    /// Without the names of members.
+    package var valueCount: Int {
+        tokens.reduce(1 + (root.isContainer ? root.count : 0)) { $0 + ($1.isContainer ? $1.count : 0) }
+    }
+    package var hasNonFinite: Bool { root.kind == .nonFinite || tokens.contains { $0.kind == .nonFinite } }
 
     /// An item of an array, or the value of a member.
     @inlinable package func child(_ index: Int, of parent: JSONToken) -> JSONToken {

@@ -52,43 +52,42 @@ package enum Escape {
 
     /// A JSON string, with its quotes. It escapes more than RFC 8259 requires, to be safe on a terminal.
     package static func json(_ text: String) -> String {
-        var output = ""
+        var output: [UInt8] = []
         appendJSON(text, to: &output)
-        return output
+        return String(decoding: output, as: UTF8.self)
     }
 
     /// `json` without the intermediate string.
-    package static func appendJSON(_ text: String, to output: inout String) {
-        if let quoted = quotedASCII(text) { return output += quoted }
-        output += "\""
-        append(text, to: &output) { scalar in
+    package static func appendJSON(_ text: String, to output: inout [UInt8]) {
+        var copy: String = text
+        output.append(UInt8(ascii: "\""))
+        defer { output.append(UInt8(ascii: "\"")) }
+        // Printable ASCII, which is most text, needs no decoding.
+        let doneCount: Int = copy.withUTF8 { bytes in
+            var (start, end): (Int, Int) = (0, 0)
+            while end < bytes.count, bytes[end] &- 0x20 < 0x7F - 0x20 || bytes[end] == 0x0A {
+                let byte: UInt8 = bytes[end]
+                end += 1
+                guard byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") || byte == 0x0A else {
+                    continue
+                }
+                output.append(contentsOf: UnsafeBufferPointer(rebasing: bytes[start..<end - 1]))
+                output.append(UInt8(ascii: "\\"))
+                output.append(byte == 0x0A ? UInt8(ascii: "n") : byte)
+                start = end
+            }
+            output.append(contentsOf: UnsafeBufferPointer(rebasing: bytes[start..<end]))
+            return end
+        }
+        if doneCount == text.utf8.count { return }
+        var rest: String = ""
+        append(String(decoding: text.utf8.dropFirst(doneCount), as: UTF8.self), to: &rest) { scalar in
             switch scalar {
             case "\"", "\\", "\n", "\r", "\t": backslashed(scalar)
             default: isControl(scalar) ? "\\u" + digits(scalar.value, count: 4) : nil
             }
         }
-        output += "\""
-    }
-
-    /// In one pass, for text that is full of quotes, such as a schema. Nil unless it is printable ASCII and line feeds.
-    private static func quotedASCII(_ text: String) -> String? {
-        guard text.utf8Span.isKnownASCII, (16...1 << 20).contains(text.utf8.count) else { return nil }
-        var copy = text
-        let quoted = copy.withUTF8 { bytes in
-            String(unsafeUninitializedCapacity: 2 * bytes.count + 2) { out in
-                var count = 1
-                for byte in bytes {
-                    guard byte &- 0x20 < 0x7F - 0x20 || byte == 0x0A else { return 0 }
-                    out[count] = UInt8(ascii: "\\")
-                    if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") || byte == 0x0A { count += 1 }
-                    out[count] = byte == 0x0A ? UInt8(ascii: "n") : byte
-                    count += 1
-                }
-                (out[0], out[count]) = (UInt8(ascii: "\""), UInt8(ascii: "\""))
-                return count + 1
-            }
-        }
-        return quoted.isEmpty ? nil : quoted
+        output.append(text: rest)
     }
 
     /// One argument of a suggested command. Control characters need `$'...'` (POSIX.1-2024, Bash, Zsh).
@@ -182,5 +181,13 @@ package enum Escape {
             at += 1
         }
         return Unicode.Scalar(value) ?? "\u{FFFD}"
+    }
+}
+
+extension [UInt8] {
+    /// Several times faster than appending the `utf8` view.
+    package mutating func append(text: String) {
+        var copy: String = text
+        copy.withUTF8 { append(contentsOf: $0) }
     }
 }

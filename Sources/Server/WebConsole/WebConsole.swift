@@ -93,13 +93,8 @@ package final class WebConsole: Sendable {
         let parameters = try document.parameters(of: operation, path: request.path, query: request.query)
         var body = JSON.null
         if let schema = operation.bodySchema {
-            do { body = try JSONCodec.parse(request.body) } catch {
-                // The parser quotes the text near a syntax error, which may be a password.
-                guard error.code == "INVALID_JSON", operation.template == ["users"] || operation.id == "logIn"
-                else { throw error }
-                throw APIError(error.status, error.code, "The body is not JSON in UTF-8.")
-            }
-            try document.validate(body, against: schema, at: "body")
+            body = try JSONCodec.parse(request.body)
+            try schema.validate(body, at: "body")
         }
         let call = APICall(
             request: request, caller: caller, parameters: parameters, body: body, host: host,

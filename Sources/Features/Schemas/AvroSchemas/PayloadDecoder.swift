@@ -7,7 +7,7 @@ struct PayloadDecoder {
     private let graph: TypeGraph
     private var reader: BinaryReader
     private var budget: WorkBudget
-    private var output: String = ""
+    private var output: [UInt8] = []
     /// Validation skips records without bytes, so it has not limited their depth.
     private var recordDepth: Int = 0
 
@@ -19,27 +19,27 @@ struct PayloadDecoder {
             graph: graph, reader: BinaryReader(payload), budget: WorkBudget(payloadBytes: payload.count))
         if isRawBytes { try decoder.append(payload, of: graph.root) } else { try decoder.value(graph.root) }
         try decoder.checkSize()
-        return decoder.output
+        return String(decoding: decoder.output, as: UTF8.self)
     }
 
     private mutating func value(_ type: Int) throws(Violation) {
         try checkSize()
         switch graph[type].kind {
-        case .null: output += "null"
-        case .boolean: output += String(try reader.boolean())
+        case .null: output.append(text: "null")
+        case .boolean: output.append(text: String(try reader.boolean()))
         case .int, .long:
             let number = try reader.long()
             guard case .temporal(let format)? = graph[type].logicalType else {
-                output += String(number)
+                output.append(text: String(number))
                 break
             }
             append(text: format.text(of: Int64(number)), orRaw: .int(Int64(number)))
         case .float:
             let bits = try reader.take(4).loadUnaligned(as: UInt32.self)
-            output += JSON.float(Float(bitPattern: UInt32(littleEndian: bits))).javaText
+            output.append(text: JSON.float(Float(bitPattern: UInt32(littleEndian: bits))).javaText)
         case .double:
             let bits = try reader.take(8).loadUnaligned(as: UInt64.self)
-            output += JSON.number(Double(bitPattern: UInt64(littleEndian: bits))).javaText
+            output.append(text: JSON.number(Double(bitPattern: UInt64(littleEndian: bits))).javaText)
         case .bytes: try append(reader.bytes(), of: type)
         case .fixed: try append(reader.take(graph[type].fixedSize), of: type)
         case .string:
@@ -54,45 +54,45 @@ struct PayloadDecoder {
             guard recordDepth < SchemaLimits.depth else { throw .tooDeep }
             recordDepth += 1
             defer { recordDepth -= 1 }
-            output += "{"
+            output.append(UInt8(ascii: "{"))
             for (position, field) in graph[type].fields.enumerated() {
-                if position > 0 { output += "," }
+                if position > 0 { output.append(UInt8(ascii: ",")) }
                 try member(field.name, field.type)
             }
-            output += "}"
+            output.append(UInt8(ascii: "}"))
         case .union:
             let branches = graph[type].children
             let branch = branches[try reader.branch(of: branches.count)]
             if graph[branch].kind == .null { return try value(branch) }
-            output += "{"
+            output.append(UInt8(ascii: "{"))
             try member(graph[branch].name.full, branch)
-            output += "}"
+            output.append(UInt8(ascii: "}"))
         }
     }
 
     private mutating func member(_ name: String, _ type: Int) throws(Violation) {
         Escape.appendJSON(name, to: &output)
-        output += ":"
+        output.append(UInt8(ascii: ":"))
         try value(type)
     }
 
     private mutating func collection(of element: Int, isMap: Bool) throws(Violation) {
-        output += isMap ? "{" : "["
+        output.append(text: isMap ? "{" : "[")
         var separator = ""
         while let block = try reader.block() {
             try checkSize(adding: 2 * block.count)
             for _ in 0..<block.count {
-                output += separator
+                output.append(text: separator)
                 separator = ","
                 if isMap {
                     let key = try string()
                     Escape.appendJSON(key, to: &output)
-                    output += ":"
+                    output.append(UInt8(ascii: ":"))
                 }
                 try value(element)
             }
         }
-        output += isMap ? "}" : "]"
+        output.append(text: isMap ? "}" : "]")
     }
 
     private mutating func string() throws(Violation) -> String {
@@ -105,8 +105,7 @@ struct PayloadDecoder {
         try checkSize(adding: buffer.count)
         let bytes = Array(buffer)
         guard let logicalType = graph[type].logicalType else {
-            output += JSON.latin1(bytes).description
-            return
+            return JSON.latin1(bytes).write(&output)
         }
         var significant = bytes
         if case .decimal = logicalType, graph[type].kind == .fixed {
@@ -118,10 +117,10 @@ struct PayloadDecoder {
 
     /// - Parameter text: nil for a value that its logical type does not have.
     private mutating func append(text: String?, orRaw raw: @autoclosure () -> JSON) {
-        output += (text.map(JSON.string) ?? .object([(LogicalType.rawMember, raw())])).description
+        (text.map(JSON.string) ?? .object([(LogicalType.rawMember, raw())])).write(&output)
     }
 
     private func checkSize(adding count: Int = 0) throws(Violation) {
-        guard output.utf8.count + count <= SchemaLimits.decodedBytes else { throw .tooLarge }
+        guard output.count + count <= SchemaLimits.decodedBytes else { throw .tooLarge }
     }
 }

@@ -118,32 +118,39 @@ struct PayloadEncoder {
     }
 
     private mutating func write(_ members: [(String, JSON)], record type: Int) throws(Violation) {
-        let record = graph[type]
-        try spend(record.fields.count / 8)
-        var values = [JSON?](repeating: nil, count: record.fields.count)
+        let fields: [AvroField] = graph[type].fields
+        try spend(fields.count / 8)
+        var values = [JSON?](repeating: nil, count: fields.count)
         for (name, value) in members {
             try spend(1 + name.utf8.count / 16)
-            if let position = record.positions[name] {
+            if let position = graph[type].positions[name] {
                 values[position] = value
             } else if !isInDefault {
-                throw Violation("not a field of \(record.summary)").inside(field: name)
+                throw Violation("not a field of \(graph[type].summary)").inside(field: name)
             }
         }
-        for (position, field) in record.fields.enumerated() {
+        for position in fields.indices {
             do {
                 if let value = values[position] {
-                    try write(value, as: field.type)
+                    try write(value, as: fields[position].type)
                 } else {
-                    try write(defaultOf: field, Default(record: type, position: position, depth: depth))
+                    let key: Default = Default(record: type, position: position, depth: depth)
+                    try write(default: fields[position].defaultValue, as: fields[position].type, key)
                 }
             } catch {
-                throw error.inside(field: field.name)
+                throw error.inside(field: fields[position].name)
             }
         }
     }
 
-    private mutating func write(defaultOf field: AvroField, _ key: Default) throws(Violation) {
-        guard let value = field.defaultValue else { throw Violation("missing, and has no default") }
+    private mutating func write(default value: JSON?, as type: Int, _ key: Default) throws(Violation) {
+        guard let value else { throw Violation("missing, and has no default") }
+        if case .null = value,
+            let branch = graph[type].children.firstIndex(where: { graph[$0].kind == .null }),
+            graph[type].kind == .union
+        {
+            return output.append(avroLong: branch)
+        }
         if let known = try defaults[key]?.get() {
             if !isTrying { output += known }
             guard output.count <= SchemaLimits.decodedBytes else { throw .tooLarge }
@@ -152,10 +159,12 @@ struct PayloadEncoder {
         let (start, outer) = (output.count, (isInDefault, isTrying))
         (isInDefault, isTrying) = (true, false)
         defer { (isInDefault, isTrying) = outer }
-        do { try write(value, as: field.type) } catch {
+        do { try write(value, as: type) } catch {
             defaults[key] = .failure(error)
             throw error
         }
+        // A short default is written faster than it is stored.
+        if output.count - start < 16, graph[type].children.isEmpty, graph[type].kind != .record { return }
         try spend(16 + (output.count - start) / 4)  // Limits the size of `defaults`.
         defaults[key] = .success(Array(output[start...]))
     }

@@ -8,7 +8,7 @@ struct TypeGraph {
     /// The top-level type of each import.
     let importedRoots: [Int]
 
-    subscript(index: Int) -> AvroType { types[index] }
+    subscript(index: Int) -> AvroType { _read { yield types[index] } }
 }
 
 enum TypeKind: String {

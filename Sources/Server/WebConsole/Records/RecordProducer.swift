@@ -29,8 +29,9 @@ struct RecordProducer {
         let ageMaxMs: Int64 =
             call.body["allowExpired"]?.isTrue == true ? .max : retentionMs(of: topic.name ?? "")
         var records: [RecordToSend] = []
-        for (number, record) in (call.body["records"]?.items ?? [call.body]).enumerated() {
-            let place = call.body["records"] == nil ? "body" : "body.records[\(number)]"
+        let list: [JSON]? = call.body["records"]?.items
+        for (number, record) in (list ?? [call.body]).enumerated() {
+            var place: String { list == nil ? "body" : "body.records[\(number)]" }
             // On a compacted topic, a forgotten value would delete the key.
             guard record["value"] != nil || record["valueBase64"] != nil else {
                 throw APIError.invalid("\(place) has no value. Write \"value\": null for a tombstone.")
@@ -67,7 +68,7 @@ struct RecordProducer {
             let (partition, error) = (JSON.of(report.place.partition), Self.error(of: report))
             let appendTime = producer.appendTimes[report.place.partition]
             for (index, id) in report.ids.enumerated() {
-                errors[id] = error
+                if let error { errors[id] = error }
                 items[id] =
                     error.map { ["partition": partition, "error": $0.json] } ?? [
                         "partition": partition, "offset": .int(report.baseOffset.value + Int64(index)),
@@ -127,26 +128,30 @@ struct RecordProducer {
         return APIError(code, message, about: "partition \(report.place)")
     }
 
-    private static func headers(of record: JSON, at place: String) throws -> [BatchBuilder.Header] {
+    private static func headers(of record: JSON, at place: @autoclosure () -> String) throws -> [BatchBuilder
+        .Header]
+    {
         try (record["headers"]?.items ?? []).map { header in
             // A read returns an approximate name beside the exact one.
             let exact = header["nameBase64"].map { JSON.object([("nameBase64", $0)]) } ?? header
-            guard let name = try bytes("name", of: exact, at: "A header of \(place)") else {
-                throw APIError.invalid("A header of \(place) has no name.")
+            guard let name = try bytes("name", of: exact, at: "A header of \(place())") else {
+                throw APIError.invalid("A header of \(place()) has no name.")
             }
-            return (name, try bytes("value", of: header, at: "A header of \(place)"))
+            return (name, try bytes("value", of: header, at: "A header of \(place())"))
         }
     }
 
-    private static func bytes(_ name: String, of object: JSON, at place: String) throws -> [UInt8]? {
+    private static func bytes(_ name: String, of object: JSON, at place: @autoclosure () -> String) throws
+        -> [UInt8]?
+    {
         guard let encoded = object[name + "Base64"]?.string else {
             return object[name]?.string.map { Array($0.utf8) }
         }
         guard object[name]?.string == nil else {
-            throw APIError.invalid("\(place) has both \(name) and \(name)Base64. Remove one.")
+            throw APIError.invalid("\(place()) has both \(name) and \(name)Base64. Remove one.")
         }
         guard let bytes = Base64.decode(encoded) else {
-            throw APIError.invalid("\(place): \(name)Base64 must be standard Base64, with padding.")
+            throw APIError.invalid("\(place()): \(name)Base64 must be standard Base64, with padding.")
         }
         return bytes
     }

@@ -7,42 +7,28 @@ enum JSONCodec {
     static let valuesMax: Int = 200_000
 
     static func parse(_ text: [UInt8]) throws(APIError) -> JSON {
-        // Windows tools write a byte order mark, which a parser may ignore (RFC 8259, section 8.1).
-        let text = text.starts(with: [0xEF, 0xBB, 0xBF]) ? Array(text.dropFirst(3)) : text
         if text.isEmpty { throw APIError(400, "INVALID_JSON", "The request needs a JSON body.") }
-        try checkLimits(text)
-        do { return try JSON.parse(text) } catch {
-            throw APIError(
-                400, "INVALID_JSON",
-                "The body is not JSON in UTF-8: \(error.reason), at line \(error.line), column \(error.column)."
-            )
+        var syntax: JSONTokens.Syntax = JSONTokens.Syntax(depthMax: depthMax)
+        syntax.isLossless = true
+        let tooLarge: APIError = APIError(
+            413, "BODY_TOO_LARGE", "The body has more than \(valuesMax) values. Send fewer at once.")
+        let tokens: JSONTokens
+        do {
+            tokens = try text.span.withUnsafeBytes { bytes throws(JSON.SyntaxError) in
+                try JSONTokens(bytes, syntax: syntax)
+            }
+        } catch {
+            let reason: String = "\(error.reason) at line \(error.line), column \(error.column)"
+            throw error.limit == .depth
+                ? APIError(400, "BODY_TOO_DEEP", "The body is nested more than \(depthMax) levels deep.")
+                : error.limit == .size
+                    ? tooLarge
+                    : APIError(400, "INVALID_JSON", "The body is not JSON in UTF-8: it has \(reason).")
         }
-    }
-
-    /// Before the parser recurses or allocates. Jansson has no limit on the number of values.
-    private static func checkLimits(_ text: [UInt8]) throws(APIError) {
-        var (depth, values, isInString, isEscaped) = (0, 0, false, false)
-        for byte in text {
-            if isInString {
-                (isInString, isEscaped) = (
-                    isEscaped || byte != UInt8(ascii: "\""), !isEscaped && byte == UInt8(ascii: "\\")
-                )
-                continue
-            }
-            switch Unicode.Scalar(byte) {
-            case "\"": isInString = true
-            case "[", "{": (depth, values) = (depth + 1, values + 1)
-            case "]", "}": depth -= 1
-            case ",": values += 1
-            default: break
-            }
-            if depth > depthMax {
-                throw APIError(400, "BODY_TOO_DEEP", "The body is nested more than \(depthMax) levels deep.")
-            }
-            if values > valuesMax {
-                throw APIError(
-                    413, "BODY_TOO_LARGE", "The body has more than \(valuesMax) values. Send fewer at once.")
-            }
+        guard tokens.valueCount <= valuesMax else { throw tooLarge }
+        guard !tokens.hasNonFinite else {
+            throw APIError(400, "INVALID_JSON", "The body is not JSON: it has NaN or Infinity.")
         }
+        return JSON(tokens)
     }
 }

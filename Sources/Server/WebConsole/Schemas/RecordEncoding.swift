@@ -37,11 +37,11 @@ struct RecordEncoding {
         encoder != nil && header.elementsEqual(SchemaTag.headerName(isKey: isKey).utf8)
     }
 
-    mutating func encode(_ json: [UInt8]?, at place: String) throws(APIError) -> [UInt8]? {
+    mutating func encode(_ json: [UInt8]?, at place: @autoclosure () -> String) throws(APIError) -> [UInt8]? {
         guard let json, let encoder else { return json }
         let encoded: [UInt8]
         do { encoded = try encoder.encode(json) } catch {
-            throw APIError(400, "INVALID_RECORD", "\(place).\(name) does not match its schema at \(error)")
+            throw APIError(400, "INVALID_RECORD", "\(place()).\(name) does not match its schema at \(error)")
         }
         bytes += encoded.count
         guard bytes <= Self.bytesMax else {

@@ -52,7 +52,7 @@ extension Value {
     }
 
     private static func write(_ text: String, to output: inout String, _ style: Style) {
-        guard style == .stored || style == .normalized else { return Escape.appendJSON(text, to: &output) }
+        guard style == .stored || style == .normalized else { return output += Escape.json(text) }
         output += "\""
         for scalar in text.unicodeScalars {
             switch scalar {
