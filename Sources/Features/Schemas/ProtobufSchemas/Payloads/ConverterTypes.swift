@@ -1,5 +1,6 @@
 import CProtobuf
 import SchemaModel
+import Vocabulary
 
 /// The types of one conversion. It describes them to libprotobuf's JSON converter as the converter asks for them.
 final class ConverterTypes {
@@ -12,6 +13,9 @@ final class ConverterTypes {
     private static let disguise: Character = "~"
 
     let symbols: SymbolTable
+    /// Includes those of all fields in the input. Nil if they are unknown.
+    var names: Set<ExactText>? = []
+    private let descriptions: TypeDescriptions
     private var rows: [ObjectIdentifier: (table: WireTable, message: Int)] = [:]
     private let schemaTable: WireTable
     private var builtSlots: WorkBudget = WorkBudget(steps: 1_000_000)
@@ -21,7 +25,11 @@ final class ConverterTypes {
     private var failure: Violation?
     private let root: DeclaredMessage
 
-    init(files: [FileSymbols], table: WireTable, root: Int, widthMax: Int = .max) {
+    init(
+        files: [FileSymbols], table: WireTable, root: Int, _ descriptions: TypeDescriptions,
+        widthMax: Int = .max
+    ) {
+        self.descriptions = descriptions
         (symbols, schemaTable, self.root, self.widthMax) = (
             SymbolTable(files), table, table.types[root], widthMax
         )
@@ -92,39 +100,52 @@ final class ConverterTypes {
     private func describe(_ requested: String, isEnum: Bool) -> [UInt8]? {
         let fullName = "." + requested.prefix { $0 != Self.disguise }
         guard requested == name(fullName) else { return nil }
-        var output: [UInt8] = []
-        output.append(Tag.name, text: requested)
+        func bytes(_ key: TypeDescriptions.Key, _ make: () throws(Violation) -> TypeDescription)
+            throws(Violation) -> [UInt8]
+        {
+            let known: TypeDescription? = descriptions[key]
+            let description: TypeDescription = if let known { known } else { try make() }
+            if known == nil { descriptions[key] = description }
+            try checkWidth(description.width)
+            var output: [UInt8] = []
+            output.append(Tag.name, text: requested)
+            return output + description.bytes(for: names)
+        }
         do {
-            if isEnum, let type = symbols.enumeration(fullName) { return try output + describe(type) }
+            if isEnum, let type = symbols.enumeration(fullName) {
+                return try bytes(.enumeration(fullName.exact)) { () throws(Violation) in describe(type) }
+            }
             guard !isEnum, let message = fullName == root.type.fullName ? root : symbols.message(fullName)
             else { return nil }
-            return try output + describe(message)
+            return try bytes(.message(ObjectIdentifier(message))) { () throws(Violation) in
+                try describe(message)
+            }
         } catch {
             failure = error
             return nil
         }
     }
 
-    private func describe(_ type: EnumType) throws(Violation) -> [UInt8] {
-        try checkWidth(type.values.count)
+    private func describe(_ type: EnumType) -> TypeDescription {
         var names = UniqueNames()
-        var output: [UInt8] = []
+        var output: TypeDescription = TypeDescription()
+        output.width = type.values.count
         for value in type.values {
             var bytes: [UInt8] = []
             bytes.append(Tag.name, text: names.claim(value.name))
             bytes.append(Tag.EnumValue.number, integer: value.number)
-            output.append(Tag.Enum.values, bytes: bytes)
+            output.frame.append(Tag.Enum.values, bytes: bytes)
         }
         return output
     }
 
     /// The converter supports neither groups nor extensions, so they become ordinary fields.
-    private func describe(_ message: DeclaredMessage) throws(Violation) -> [UInt8] {
+    private func describe(_ message: DeclaredMessage) throws(Violation) -> TypeDescription {
         let (table, row) = try row(of: message)
-        try checkWidth(table.messages[row].slots.count)
         let jsonNames = message.type.isMapEntry ? ["key", "value"] : message.type.jsonNames
         var names = UniqueNames()
-        var output: [UInt8] = []
+        var output: TypeDescription = TypeDescription()
+        output.width = table.messages[row].slots.count
         for index in table.messages[row].slots {
             let (slot, (key, field)) = (table.slots[index], table.declaration(index))
             var bytes: [UInt8] = []
@@ -132,18 +153,21 @@ final class ConverterTypes {
                 Tag.TypeField.kind, integer: Int((slot.kind.hasFields ? .message : slot.kind).rawValue))
             bytes.append(Tag.TypeField.cardinality, integer: slot.isRepeated ? 3 : 1)
             bytes.append(Tag.TypeField.number, integer: slot.number)
-            bytes.append(Tag.TypeField.name, text: names.claim(key))
-            bytes.append(Tag.TypeField.jsonName, text: table.position(index).map { jsonNames[$0] } ?? key)
+            let (name, jsonName): (String, String) = (
+                names.claim(key), table.position(index).map { jsonNames[$0] } ?? key
+            )
+            bytes.append(Tag.TypeField.name, text: name)
+            bytes.append(Tag.TypeField.jsonName, text: jsonName)
             if slot.kind.hasFields || slot.kind == .enum {
                 bytes.append(Tag.TypeField.typeURL, text: url(field.type.full))
             }
             if let oneof = field.oneof, !slot.isRepeated {
                 bytes.append(Tag.TypeField.oneof, integer: oneof + 1)
             }
-            output.append(Tag.TypeMessage.fields, bytes: bytes)
+            output.addField(bytes, names: [key.exact, name.exact, jsonName.exact])
         }
-        for oneof in message.type.oneofs { output.append(Tag.TypeMessage.oneofs, text: oneof.name) }
-        if table.isMapEntry(row) { output.append(Tag.TypeMessage.options, bytes: Self.mapEntryOption) }
+        for oneof in message.type.oneofs { output.frame.append(Tag.TypeMessage.oneofs, text: oneof.name) }
+        if table.isMapEntry(row) { output.frame.append(Tag.TypeMessage.options, bytes: Self.mapEntryOption) }
         return output
     }
 

@@ -5,13 +5,14 @@ import Vocabulary
 struct JSONConverter {
     private let files: [FileSymbols]
     private let table: WireTable
+    private let descriptions: TypeDescriptions = TypeDescriptions()
 
     init(files: [FileSymbols], table: WireTable) { (self.files, self.table) = (files, table) }
 
     func decode(_ body: UnsafeRawBufferPointer, as message: Int) throws(Violation) -> String {
         guard body.count <= SchemaLimits.decodedBytes else { throw .tooLarge }
         try PayloadValidator(table).validate(body, as: message)
-        let types = ConverterTypes(files: files, table: table, root: message)
+        let types = ConverterTypes(files: files, table: table, root: message, descriptions)
         var rewriter = PayloadRewriter(types: types, table: table, for: .converter)
         let (isOK, json) = try types.convert(
             rewriter.rewrite(RawMessage(ArraySlice(body)), as: message), toJSON: true)
@@ -24,8 +25,9 @@ struct JSONConverter {
         guard json.count <= SchemaLimits.decodedBytes else { throw .tooLarge }
         // For each JSON value, libprotobuf searches the fields or enum values linearly.
         let types = ConverterTypes(
-            files: files, table: table, root: message, widthMax: (1 << 29) / max(json.count, 1))
-        let (isOK, bytes) = try types.convert(JSONPreparation.prepare(json), toJSON: false)
+            files: files, table: table, root: message, descriptions, widthMax: (1 << 29) / max(json.count, 1))
+        let prepared: [UInt8] = try JSONPreparation.prepare(json, names: &types.names)
+        let (isOK, bytes) = try types.convert(prepared, toJSON: false)
         guard isOK else { throw Self.violation(bytes, depthMax: SchemaLimits.depth) }
         var rewriter = PayloadRewriter(types: types, table: table, for: .wire)
         let body = try rewriter.rewrite(RawMessage(bytes[...]), as: message)

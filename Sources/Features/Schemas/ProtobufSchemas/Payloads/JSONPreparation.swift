@@ -1,11 +1,14 @@
 import SchemaModel
+import Vocabulary
 
 /// Closes two gaps in libprotobuf's JSON parser. It limits the nesting of objects, but not of arrays. And it reads a
 /// number with a point or an exponent as a double, from which an integer field can get another value.
 enum JSONPreparation {
     private static let integers: ClosedRange<Int128> = Int128(Int64.min)...Int128(UInt64.max)
 
-    static func prepare(_ json: [UInt8]) throws(Violation) -> [UInt8] {
+    /// - Parameter names: gets those of all members, or becomes nil if one has an escape or no quotes.
+    static func prepare(_ json: [UInt8], names: inout Set<ExactText>?) throws(Violation) -> [UInt8] {
+        var previous: ArraySlice<UInt8> = []
         var output: [UInt8] = []
         var rest: ArraySlice<UInt8> = json[...]
         var depth: Int = 0
@@ -14,12 +17,16 @@ enum JSONPreparation {
             switch Unicode.Scalar(byte) {
             case "{", "[": depth += 1
             case "}", "]": depth -= 1
+            case ":" where previous.first == UInt8(ascii: "\"") && !previous.contains(UInt8(ascii: "\\")):
+                names?.insert(String(decoding: previous.dropFirst().dropLast(), as: UTF8.self).exact)
+            case ":": names = nil
             case "\"", "'": token = string(in: rest)
             case "-", "0"..."9": token = rest.prefix { $0 &- 0x30 < 10 || "+-.eE".utf8.contains($0) }
             default: break
             }
             guard depth <= SchemaLimits.depth else { throw .tooDeep }
             rest.removeFirst(token.count)
+            if byte > 0x20 { previous = token }
             let isNumber: Bool = byte &- 0x30 < 10 || byte == UInt8(ascii: "-")
             output += try isNumber ? exact(token) : token
         }

@@ -1,4 +1,5 @@
 import SchemaModel
+import Vocabulary
 
 /// Re-encodes a message so that each field occurs once, in order, with numbers packed and map entries complete.
 ///
@@ -146,6 +147,7 @@ struct PayloadRewriter {
     private mutating func cost(of slot: Int) throws(Violation) -> (field: Int, value: Int) {
         if let known = costs[ObjectIdentifier(table)]?[slot] { return known }
         let (key, field) = table.declaration(slot)
+        if destination == .converter { types.names?.insert(key.exact) }
         var cost = (field: key.utf8.count + 3, value: 2)
         if let option = field.options.last, option.path[0].name == "json_name",
             case .string(let name) = option.value
