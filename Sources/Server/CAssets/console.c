@@ -91,6 +91,9 @@ static const unsigned char pages_operations_js[] = {
 static const unsigned char pages_overview_js[] = {
 #embed "console/pages/overview.js"
 };
+static const unsigned char pages_record_download_js[] = {
+#embed "console/pages/record-download.js"
+};
 static const unsigned char pages_record_table_js[] = {
 #embed "console/pages/record-table.js"
 };
@@ -132,6 +135,9 @@ static const unsigned char ui_configs_js[] = {
 };
 static const unsigned char ui_dialog_js[] = {
 #embed "console/ui/dialog.js"
+};
+static const unsigned char ui_download_js[] = {
+#embed "console/ui/download.js"
 };
 static const unsigned char ui_forms_js[] = {
 #embed "console/ui/forms.js"
@@ -192,6 +198,7 @@ static const nt_asset assets[] = {
     ASSET("pages/login.js", pages_login_js),
     ASSET("pages/operations.js", pages_operations_js),
     ASSET("pages/overview.js", pages_overview_js),
+    ASSET("pages/record-download.js", pages_record_download_js),
     ASSET("pages/record-table.js", pages_record_table_js),
     ASSET("pages/records.js", pages_records_js),
     ASSET("pages/schemas.js", pages_schemas_js),
@@ -206,6 +213,7 @@ static const nt_asset assets[] = {
     ASSET("ui/chart.js", ui_chart_js),
     ASSET("ui/configs.js", ui_configs_js),
     ASSET("ui/dialog.js", ui_dialog_js),
+    ASSET("ui/download.js", ui_download_js),
     ASSET("ui/forms.js", ui_forms_js),
     ASSET("ui/icons.js", ui_icons_js),
     ASSET("ui/payload.js", ui_payload_js),

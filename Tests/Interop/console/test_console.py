@@ -332,6 +332,10 @@ def test_records_are_found_by_offset_time_and_text(console, cluster, topic):
     console.click("Read")
     console.page.reload()
     expect_offsets([7, *range(70, 80)])
+    with console.page.expect_download() as download:
+        console.click("Download results")
+    printed = cluster.tool("consume", topic, "--format", "json").splitlines()
+    assert download.value.path().read_text().splitlines() == [line for line in printed if "value-7" in line]
 
 
 def test_records_are_shown_exactly_and_only_as_text(console, cluster, topic):

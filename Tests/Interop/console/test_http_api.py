@@ -145,6 +145,19 @@ def test_seek_and_search(api, mixed):
     assert [entry["transactionalId"] for entry in api.items("transactions")] == ["mixer"]
 
 
+@pytest.mark.parametrize("order", ["newest", "oldest"])
+def test_a_search_fills_its_page_without_reading_other_partitions_to_their_end(cluster, api, topic, order):
+    cluster.create(topic, [[1], [2]])
+    producer = Producer(cluster.client_config({"compression.type": "zstd"}))
+    wanted = range(0, 40, 4) if order == "oldest" else range(3960, 4000, 4)
+    for n in range(4000):
+        producer.produce(topic, bytes(10_000), "alice" if n in wanted else "bob", partition=n % 2, timestamp=BASE + n)
+    assert producer.flush(30) == 0
+    page = api.get(f"topics/{topic}/records", search="alice", order=order, limit=10, maxFieldBytes=10)
+    assert sorted(item["timestamp"] - BASE for item in page["items"]) == list(wanted)
+    assert page["scannedRecords"] < 3000
+
+
 def test_a_record_that_decompresses_to_a_huge_one_is_truncated(cluster, api, topic):
     cluster.create(topic, [[1, 2, 3]])
     producer = Producer(cluster.client_config({"compression.type": "zstd", "message.max.bytes": 100 << 20}))

@@ -21,6 +21,8 @@ struct RecordBrowser {
         var matches: ArraySlice<Match> = []
         /// Logs can only be fetched forwards, so reading backwards fetches this many offsets before the end at a time.
         var window: Int64
+        /// The timestamp of the record that adjoins `unread`. Nil before the first scan.
+        var reached: Int64?
     }
 
     private static let scanBytesMax: Int = 64 << 20
@@ -83,18 +85,22 @@ struct RecordBrowser {
     mutating func read() throws -> JSON {
         var (items, bytes) = ([JSON](), 0)
         while items.count < limit, bytes < Self.responseBytesMax {
-            // The next record may be in any partition, so each needs a match in hand. Without budget, the known ones are merged.
-            let waiting = readers.filter { $0.value.matches.isEmpty && !$0.value.unread.isEmpty }
+            let heads = readers.compactMap { partition, reader in
+                reader.matches.first.map { (timestamp: $0.timestamp, partition: partition) }
+            }
+            let head = isBackwards ? heads.max(by: <) : heads.min(by: <)
+            // A partition without a match in hand may have an earlier one, until it is scanned up to the head's time.
+            // Without budget, the known matches are merged.
+            let waiting = readers.filter { _, reader in
+                guard reader.matches.isEmpty, !reader.unread.isEmpty else { return false }
+                guard let reached = reader.reached, let head else { return true }
+                return isBackwards ? reached >= head.timestamp : reached <= head.timestamp
+            }
             if !waiting.isEmpty, hasBudget {
                 try scan(waiting, wanted: limit - items.count)
                 continue
             }
-            let heads = readers.compactMap { partition, reader in
-                reader.matches.first.map { (timestamp: $0.timestamp, partition: partition) }
-            }
-            guard let head = isBackwards ? heads.max(by: <) : heads.min(by: <),
-                let match = readers[head.partition]?.matches.popFirst()
-            else { break }
+            guard let head, let match = readers[head.partition]?.matches.popFirst() else { break }
             items.append(match.json)
             bytes += match.bytes
         }
@@ -159,10 +165,11 @@ struct RecordBrowser {
     private mutating func scanBackwards(
         _ chunk: FetchedChunk, fetchedEnd: Int64, _ reader: inout Reader, wanted: Int
     ) throws {
-        let end = reader.unread.upperBound
+        let (end, reached) = (reader.unread.upperBound, reader.reached)
         let next = try collect(chunk, into: &reader, countMax: .max)
         guard fetchedEnd >= end, next >= chunk.next.value else {
             // The window is more than one fetch or one response holds.
+            reader.reached = reached
             (reader.matches, reader.window) = (
                 [], max(1, min(next - chunk.from.value, (end - chunk.from.value) / 2))
             )
@@ -180,10 +187,12 @@ struct RecordBrowser {
     {
         let (format, bytesMax) = (format, Self.responseBytesMax / (isBackwards ? 1 : readers.count))
         var (matches, kept, records, bytes) = (ArraySlice<Match>(), 0, 0, 0)
+        var reached: Int64?
         let next = try RecordSource.walk(chunk) { record, payload in
             guard matches.count < countMax, kept < bytesMax, bytes < Self.scanBytesMax else { return false }
             // The time to decode a record is not proportional to its size.
             if format.decoding != nil, records > 0, SystemClock.instant() >= deadline { return false }
+            if records == 0 || !isBackwards { reached = record.timestamp.milliseconds }
             records += 1
             bytes +=
                 8 + (record.view.key?.count ?? 0) + (record.view.value?.count ?? 0)
@@ -197,6 +206,7 @@ struct RecordBrowser {
             return true
         }
         reader.matches = matches
+        reader.reached = reached ?? reader.reached
         scanned = (scanned.records + records, scanned.bytes + bytes)
         return next
     }

@@ -11,6 +11,7 @@ import { keep } from "../lib/view.js";
 import { field, input, integerInput, select, timeInput, toTimeInput } from "../ui/forms.js";
 import { emptyState, errorState, whenLoaded } from "../ui/states.js";
 import { badge, button, muted, notice } from "../ui/widgets.js";
+import { downloadButton } from "./record-download.js";
 import { recordTable } from "./record-table.js";
 
 const PAGE_SIZE = 50;
@@ -56,7 +57,7 @@ function applyFilters(form, isLive) {
   }, { replace: false });
 }
 
-function filterForm(topic, filters, isLive, refresh) {
+function filterForm(topic, filters, isLive, refresh, download) {
   const form = keep(`record-filters:${topic.name}:${JSON.stringify(filters)}`, () => ({
     ...filters,
     time: toTimeInput(filters.timestamp ? Number(filters.timestamp) : Date.now() - DEFAULT_LOOKBACK_MS),
@@ -84,6 +85,7 @@ function filterForm(topic, filters, isLive, refresh) {
       type: "search", maxlength: 1000, placeholder: "Text in a key, value or header; case matters",
     }))),
     button(isLive ? "Apply" : "Read", null, { icon: isLive ? "search" : "refresh" }),
+    download,
     button(isLive ? "Stop tail" : "Live tail", () => applyFilters(form, !isLive), { icon: isLive ? "close" : "play" }));
 }
 
@@ -195,11 +197,12 @@ export function recordBrowser(topic) {
     // A search must see every record, so it never skips.
     const url = withQuery(topicUrl(topic.name, "/tail"), { ...common, maxBacklog: !search && MAX_TAIL_RECORDS });
     const tail = keep(`${topic.id}:${url}`, () => new Tail(url));
-    return frame(filterForm(topic, filters, true, () => tail.setPaused(false)), h("div", { key: "live" }, liveRecords(topic, tail)));
+    return frame(filterForm(topic, filters, true, () => tail.setPaused(false), null), h("div", { key: "live" }, liveRecords(topic, tail)));
   }
   const order = start === "newest" ? "newest" : "oldest";
   const params = { ...common, order, offset, timestamp, limit: PAGE_SIZE, cursor: param("cursor") };
   // A topic that is re-created has a new id, so it is read again.
   const resource = load(topicUrl(topic.name, "/records"), { params, intervalMs: 0, owner: topic.id });
-  return frame(filterForm(topic, filters, false, () => resource.reload()), storedRecords(topic, filters, resource));
+  const download = search && downloadButton(topic.name, params);
+  return frame(filterForm(topic, filters, false, () => resource.reload(), download), storedRecords(topic, filters, resource));
 }

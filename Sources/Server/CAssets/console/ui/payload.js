@@ -7,6 +7,7 @@ import { bytes } from "../lib/format.js";
 import { indentedTokens, isJson } from "../lib/json.js";
 import { change, keep } from "../lib/view.js";
 import { toast } from "./dialog.js";
+import { download } from "./download.js";
 import { button, muted, segmented } from "./widgets.js";
 
 /**
@@ -56,13 +57,6 @@ function formatted(field, mode, limit) {
   return { content: mode === "json" ? colouredJson(shown) : shown, isPartial: text.length > limit };
 }
 
-function download(field, filename) {
-  const link = Object.assign(document.createElement("a"), { download: filename });
-  link.href = URL.createObjectURL(new Blob([toBytes(field)], { type: "application/octet-stream" }));
-  link.click();
-  URL.revokeObjectURL(link.href);
-}
-
 function copy(field, mode) {
   const text = (mode === "json" && field.decoded) || field.text;
   navigator.clipboard.writeText(text ?? field.base64).then(
@@ -103,7 +97,7 @@ export function payload(id, label, field, size) {
       h("span.muted.grow", null, bytes(size)),
       segmented(`${label} format`, modes, mode, (choice) => change(state, { choice, block: null })),
       navigator.clipboard && button(`Copy ${label.toLowerCase()}`, () => copy(field, mode), { ...tool, icon: "copy" }),
-      button(`Download ${label.toLowerCase()}`, () => download(field, `${id}.bin`), { ...tool, icon: "download" })),
+      button(`Download ${label.toLowerCase()}`, () => download([toBytes(field)], `${id}.bin`), { ...tool, icon: "download" })),
     state.block,
     state.isPartial && h("div.row", null,
       muted("Only the start is shown. The download has all of it."),
