@@ -180,7 +180,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} is more than 5 minutes behind."
-          description: "Run 'needletail group lag --partitions'."
+          description: "Run 'needletail group lag --partitions'. For a topic that the group has left, run 'needletail group delete-offsets'."
       - alert: NeedletailQueueBacklog
         expr: max by (cluster, group) (queue_oldest_waiting_seconds) > 300
         for: 10m

@@ -408,7 +408,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, group: slow}
             exp_annotations:
               summary: "Group slow is more than 5 minutes behind."
-              description: "Run 'needletail group lag --partitions'."
+              description: "Run 'needletail group lag --partitions'. For a topic that the group has left, run 'needletail group delete-offsets'."
   - name: NeedletailConsumerLag ends when the group counts as abandoned
     interval: 1m
     input_series:
@@ -420,7 +420,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, group: old}
             exp_annotations:
               summary: "Group old is more than 5 minutes behind."
-              description: "Run 'needletail group lag --partitions'."
+              description: "Run 'needletail group lag --partitions'. For a topic that the group has left, run 'needletail group delete-offsets'."
       - {alertname: NeedletailConsumerLag, eval_time: 17m, exp_alerts: []}
   - name: NeedletailOffsetsEvicted fires for an hour
     interval: 1m

@@ -3,12 +3,18 @@
 import json
 
 from Support.broker import eventually
-from Support.clients.librdkafka import Producer
+from Support.clients.commands import Commands
+from Support.clients.librdkafka import Consumer, Producer
 from Support.cluster import http_get
 from Support.features.monitoring import samples
 
 
-def test_a_marker_at_the_end_of_the_log_has_no_age(new_cluster):
+def metric(cluster, name):
+    found = samples(http_get(cluster.servers[0], "/metrics")[1])
+    return {sample.labels["group"]: sample.value for sample in found if sample.name == name}
+
+
+def test_a_marker_and_an_aborted_transaction_have_no_age(new_cluster):
     cluster = new_cluster(1).start()
     cluster.create("orders")
     producer = Producer(cluster.client_config({"transactional.id": "writer"}))
@@ -19,12 +25,35 @@ def test_a_marker_at_the_end_of_the_log_has_no_age(new_cluster):
     cluster.commit("behind", "orders", 0)
     cluster.commit("finished", "orders", 1)
 
-    def metric(name):
-        found = samples(http_get(cluster.servers[0], "/metrics")[1])
-        return {sample.labels["group"]: sample.value for sample in found if sample.name == name}
-
-    eventually(lambda: metric("group_lag_records") == {"behind": 2, "finished": 1}, 30, what="the lag")
-    ages = metric("group_lag_seconds")
+    eventually(lambda: metric(cluster, "group_lag_records") == {"behind": 2, "finished": 1}, 30, what="the lag")
+    ages = metric(cluster, "group_lag_seconds")
     assert ages["behind"] > 0 and ages["finished"] == 0
     ages = {row["group"]: row["ageMs"] for row in map(json.loads, cluster.tool("group", "lag", "--json").splitlines())}
     assert ages["behind"] > 0 and not ages["finished"]
+    producer.begin_transaction()
+    producer.produce("orders", b"aborted")
+    producer.flush(30)
+    eventually(lambda: metric(cluster, "group_lag_records")["finished"] == 2, 30, what="the open transaction")
+    producer.abort_transaction(30)
+    eventually(lambda: metric(cluster, "group_lag_records")["finished"] == 3, 30, what="the abort")
+    assert metric(cluster, "group_lag_seconds")["finished"] == 0
+
+
+def test_without_an_offset_only_records_since_the_join_have_an_age(new_cluster):
+    cluster = new_cluster(1).start()
+    cluster.create("orders")
+    cluster.create("former")
+    cli = Commands(cluster.servers[0].bootstrap)
+    cli("produce", "orders", stdin="old\n")
+    cluster.commit("late", "former", 0)
+    config = {"group.id": "late", "enable.auto.commit": False, "auto.offset.reset": "latest"}
+    consumer = Consumer(cluster.client_config(config))
+    consumer.subscribe(["orders"])
+    eventually(lambda: consumer.poll(0.1) or consumer.assignment(), 30, what="the assignment")
+    assert "deleted 1 offset" in cluster.tool("group", "delete-offsets", "late", "--topic", "former")
+    assert "former" not in cluster.tool("group", "lag")
+    eventually(lambda: metric(cluster, "group_lag_records") == {"late": 1}, 30, what="the lag")
+    assert metric(cluster, "group_lag_seconds") == {"late": 0}
+    cli("produce", "orders", stdin="new\n")
+    eventually(lambda: metric(cluster, "group_lag_seconds")["late"] > 0, 30, what="the age")
+    consumer.close()

@@ -58,6 +58,7 @@ extension AdminConnection {
         var results = [Result<Request.Response, ClientError>](
             repeating: .failure(.timedOut), count: calls.count)
         while !open.isEmpty {
+            try findCoordinators(of: open.map { calls[$0].route })
             let routed = try open.map { (calls[$0].call, try target(of: calls[$0].route)) }
             let (lostBefore, isRepeated) = (lostRequestCount, mayBeApplied)
             for (index, result) in zip(
@@ -125,6 +126,22 @@ extension AdminConnection {
         case .broker(let id): .broker(id)
         case .group(let name), .transaction(let name):
             coordinators == nil ? .any : .broker(try coordinator(of: name, isGroup: route == .group(name)))
+        }
+    }
+
+    /// In parallel. `coordinator(of:)` repeats a lookup that has failed, and reports the error.
+    private func findCoordinators(of routes: [AdminRoute]) throws {
+        guard routes.count > 1, let known = coordinators else { return }
+        let groups: [ExactText] = routes.compactMap {
+            if case .group(let name) = $0, known[$0] == nil { name } else { nil }
+        }
+        guard groups.count > 1 else { return }
+        let calls = groups.map {
+            (MessageCall(FindCoordinatorRequest(key: $0.text), versionMax: 3), Cluster.Target.any)
+        }
+        for case (let name, .success(let response)) in zip(groups, try exchange(calls, withinMs: nil))
+        where response.errorCode == 0 {
+            coordinators?[.group(name)] = BrokerID(response.nodeId)
         }
     }
 

@@ -170,6 +170,18 @@ package struct GroupOperations {
         return .of(try connection.call(request, to: .group(group.exact)).results.first?.errorCode ?? -1)
     }
 
+    /// - Returns: the first refusal.
+    package func deleteOffsets(of group: String, in places: [TopicPartition]) throws -> ErrorCode {
+        var request: OffsetDeleteRequest = OffsetDeleteRequest(groupId: group)
+        request.topics = Dictionary(grouping: places, by: \.topic).sorted { $0.key < $1.key }.map {
+            name, places in
+            .init(name: name, partitions: places.map { .init(partitionIndex: $0.partition) })
+        }
+        let response: OffsetDeleteResponse = try connection.call(request, to: .group(group.exact))
+        let codes: [Int16] = [response.errorCode] + response.topics.flatMap(\.partitions).map(\.errorCode)
+        return .of(codes.first { $0 != 0 } ?? 0)
+    }
+
     /// Groups that may move to different coordinators each need their own request.
     private func batches(of ids: [String]) -> [(ids: [String], route: AdminRoute)] {
         if broker == nil, connection.coordinators != nil { return ids.map { ([$0], .group($0.exact)) } }

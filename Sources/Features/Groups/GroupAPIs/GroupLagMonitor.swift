@@ -12,12 +12,24 @@ package let redriveGroupSuffix: String = ".redrive"
 /// Measures the lag of one loop's groups, as `needletail group lag` defines it. A round first gets each
 /// partition's offsets, and then the time of each group's next record.
 final class GroupLagMonitor {
+    private struct Reader: Hashable {
+        let group: ExactText
+        let partition: TopicPartition
+
+        init(_ position: GroupPosition) { (group, partition) = (position.group.exact, position.partition) }
+    }
+
+    /// Up to this lag, an abort can leave a group with nothing to read.
+    private static let shortLag: Int64 = 1000
+
     private let loop: LoopEnvironment
     private let reader: LagReader
     private let published: PerLoop<[GroupLag]>
     /// From earlier rounds. A leader that misses one round does not interrupt the series.
     private var bounds: [TopicPartition: LagReader.Bounds] = [:]
     private var times: [LagReader.Record: Timestamp] = [:]
+    /// The end of each partition in which a group has no offset, when that was first seen. The group may have started there.
+    private var firstEnds: [Reader: Offset] = [:]
     private var losses: GroupLossLog = GroupLossLog()
     private var isMeasuring: Bool = false
     private var isRoundObsolete: Bool = false
@@ -51,7 +63,17 @@ final class GroupLagMonitor {
         // A partition without a leader keeps its last offsets, so that an outage does not lower the lag.
         bounds = bounds.filter { partitions.contains($0.key) && $0.value.topicID == topicID(of: $0.key) }
         reader.bounds(of: partitions.sorted()) { [unowned self, positions] found in
+            times = times.filter { record, _ in
+                guard let end = found[record.partition]?.end, end != bounds[record.partition]?.end else {
+                    return true
+                }
+                return end.value - record.offset.value > Self.shortLag
+            }
             bounds.merge(found) { $1 }
+            firstEnds = positions.filter { $0.committed == nil }.reduce(into: [:]) { ends, position in
+                guard let end = bounds[position.partition]?.end else { return }
+                ends[Reader(position)] = min(end, firstEnds[Reader(position)] ?? end)
+            }
             losses.reportExpired(expired, bounds: found, loop)
             losses.reportDeletedRecords(positions, bounds: bounds, loop)
             readTimes(of: positions.filter { !isRedrivePosition($0) })
@@ -100,7 +122,7 @@ final class GroupLagMonitor {
     /// Nil if the group has read everything. Retention may have deleted the record at its committed offset.
     private func nextRecord(_ position: GroupPosition) -> LagReader.Record? {
         guard let known = bounds[position.partition] else { return nil }
-        let offset = max(position.committed ?? known.start, known.start)
+        let offset = max(position.committed ?? firstEnds[Reader(position)] ?? known.end, known.start)
         guard offset < known.end else { return nil }
         return LagReader.Record(partition: position.partition, topicID: known.topicID, offset: offset)
     }

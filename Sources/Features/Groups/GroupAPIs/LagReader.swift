@@ -210,7 +210,7 @@ private final class LocalTimeReads: Work, @unchecked Sendable {
     func step() -> Bool {
         for (record, reader, end) in pending.prefix(Self.readsPerStep) {
             found[record] = firstTime(
-                in: (try? reader.batches(from: record.offset, maxBytes: 1)) ?? [], end: end)
+                in: (try? reader.batches(from: record.offset, maxBytes: 16 << 10)) ?? [], end: end)
         }
         pending = pending.dropFirst(Self.readsPerStep)
         return !pending.isEmpty
@@ -224,13 +224,27 @@ package protocol OlderRecordTimes {
 }
 
 /// The batch's first timestamp is at most a few milliseconds before that of a record in it.
-/// - Returns: nil if only a transaction's marker or an empty batch is left before `end`.
+/// - Returns: nil if only markers, aborted transactions and empty batches are left before `end`.
 package func firstTime(in batches: [UInt8], end: Offset = Offset(.max)) -> Timestamp? {
-    guard let header = try? BatchHeader(batches.span.bytes, at: 0) else { return nil }
-    if header.isControl || header.recordCount == 0, header.nextOffset >= end.value || header.maxTimestamp <= 0
+    // The batches that may be read. Those of a transaction count until its marker says otherwise.
+    var (readable, last, position): ([BatchHeader], BatchHeader?, Int) = ([], nil, 0)
+    while position < batches.count, let header = try? BatchHeader(batches.span.bytes, at: position),
+        header.baseOffset < end.value
     {
-        return nil
+        let marker: TransactionMarker? = TransactionMarker(
+            batches.span.bytes.extracting(droppingFirst: position), header)
+        if marker?.isCommit == false {
+            readable.removeAll { $0.isTransactional && $0.producerID == header.producerID }
+        }
+        if !header.isControl, header.recordCount > 0 { readable.append(header) }
+        let isCommitted: Bool =
+            marker?.isCommit == true && readable.contains { $0.producerID == header.producerID }
+        (last, position) = (header, position + max(1, header.sizeInBytes))
+        if isCommitted || readable.first?.isTransactional == false { break }
     }
+    guard let header = readable.first ?? last,
+        !readable.isEmpty || header.nextOffset < end.value && header.maxTimestamp > 0
+    else { return nil }
     let hasBaseTimestamp = header.timestampType == .createTime && !header.hasDeleteHorizon
     return Timestamp(milliseconds: max(0, hasBaseTimestamp ? header.baseTimestamp : header.maxTimestamp))
 }

@@ -13,7 +13,7 @@ package enum Impact: Comparable {
         case is DeleteTopicsRequest, is DeleteRecordsRequest, is DeleteGroupsRequest, is DeleteAclsRequest,
             is UnregisterBrokerRequest, is RemoveRaftVoterRequest, is WriteTxnMarkersRequest,
             is InitProducerIdRequest, is ExpireDelegationTokenRequest, is AlterUserScramCredentialsRequest,
-            is DeleteUserRequest:
+            is DeleteUserRequest, is OffsetDeleteRequest:
             self = .destructive
         case let request as OffsetCommitRequest: self = request.memberId.isEmpty ? .destructive : .change
         case let request as AlterShareTasksRequest: self = request.redrives ? .change : .destructive

@@ -18,7 +18,7 @@ struct GroupCommand: ParsableCommand {
               needletail group reset workers --topic orders --to earliest --dry-run
               needletail group delete workers
             """,
-        subcommands: [GroupList.self, GroupDescribe.self, GroupLag.self, GroupReset.self, GroupDelete.self])
+        subcommands: [GroupList.self, GroupDescribe.self, GroupLag.self, GroupReset.self, GroupDeleteOffsets.self, GroupDelete.self])
 }
 
 struct GroupList: ParsableCommand {
@@ -75,6 +75,8 @@ struct GroupDelete: ParsableCommand {
                         "warning: \(name) had \(count(Int(unfinished), "unfinished task")); their records stay in the topic, "
                             + "and 'needletail queue reset' with --topic creates the group again")
                 }
+            } else if error == .groupIdNotFound {
+                complain("warning: \(groupProblem(name, error, nil))")
             } else {
                 failed = true
                 complain("error: \(groupProblem(name, error, nil))")

@@ -31,7 +31,7 @@ struct GroupDescribe: ParsableCommand {
                 complain("error: \(try session.shareGroupProblem(name, instead: "describe") ?? groupProblem(name, .groupIdNotFound, nil))")
                 continue
             }
-            let lags = try session.lag(of: try session.committed(name), topics: group.topicsRead)
+            let lags = try session.lags(of: [(try session.committed(name), group.topicsRead)])[0]
             group.removeMissingPartitions(exists: Set(lags.map(\.place)).contains)
             if json { print(asJSON(group, lags)) } else { show(group, lags) }
             PartitionLag.warnOfDeletedRecords(lags, group: name)

@@ -5,8 +5,6 @@ import ClientRuntime
 import CommandSupport
 import Glibc
 import JSONValues
-import Messages
-import Records
 import Vocabulary
 
 /// How far a group is behind in one partition.
@@ -46,8 +44,12 @@ struct GroupLag: ParsableCommand {
         var isFirst = true
         while true {
             let groups = names.isEmpty ? try session.list().filter { $0.type != "share" }.map(\.id) : names
+            let (committed, described) = (try session.operations.committed(groups), try session.operations.describe(groups))
             // What its members read counts, too: a group that has committed nothing yet may never get to it.
-            let lags = try groups.map { ($0, try session.lag(of: try session.committed($0), topics: try session.describe($0)?.topicsRead ?? [])) }
+            let positions: [GroupSession.Position] = try groups.map {
+                (try session.value(of: $0, in: committed) ?? [:], try session.value(of: $0, in: described)?.topicsRead ?? [])
+            }
+            let lags = Array(zip(groups, try session.lags(of: positions)))
             let idle = names.isEmpty ? [] : lags.filter(\.1.isEmpty).map(\.0)
             for name in idle { try session.refuseShareGroup(name, instead: "describe") }
             let known = Set(idle.isEmpty ? [] : try session.list().map(\.id.exact))
@@ -103,65 +105,5 @@ extension PartitionLag {
             ("group", .string(group)), ("topic", .string(place.topic)), ("partition", .int(Int64(place.partition))), ("committed", committed.map(JSON.int) ?? .null),
             ("end", end.map(JSON.int) ?? .null), ("lag", records.map(JSON.int) ?? .null), ("ageMs", age.map(JSON.int) ?? .null),
         ])
-    }
-}
-
-extension GroupSession {
-    /// Of all partitions of the topics: one without a commit may be the one that nobody reads.
-    /// - Parameter topics: besides those with commits.
-    func lag(of committed: [TopicPartition: Int64], topics: Set<ExactText> = []) throws -> [PartitionLag] {
-        let topics = topics.union(committed.keys.map(\.topic.exact))
-        if topics.isEmpty { return [] }
-        let view = try session.refresh(topics: topics.sorted().map(\.text))
-        let there = topics.flatMap { view.partitions(of: $0.text) }
-        let places = Set(there).union(committed.keys).sorted()
-        let ends = try OffsetLookup(session).offsets(at: -1, places).compactMapValues { try? $0.get() }
-        let starts = try OffsetLookup(session).offsets(at: -2, places).compactMapValues { try? $0.get() }
-        let unread = committed.merging(starts) { max($0, $1) }.filter { place, offset in ends[place].map { $0 > offset } ?? false }
-        let times = try times(of: unread)
-        return places.map { PartitionLag(place: $0, committed: committed[$0], start: starts[$0], end: ends[$0], nextRecord: times[$0]) }
-    }
-
-    private func byLeader(_ places: some Sequence<TopicPartition>) throws -> [BrokerID: [TopicPartition]] {
-        let view = try session.refresh(topics: Set(places.map(\.topic)).sorted())
-        return Dictionary(grouping: places) { view[$0]?.leader ?? .none }.filter { $0.key != .none }.mapValues { $0.sorted() }
-    }
-
-    /// When the records at these offsets, or the next ones there are, were written.
-    private func times(of offsets: [TopicPartition: Int64]) throws -> [TopicPartition: Timestamp] {
-        if offsets.isEmpty { return [:] }
-        var found: [TopicPartition: Timestamp] = [:]
-        for (leader, places) in try byLeader(offsets.keys).sorted(by: { $0.key < $1.key }) {
-            var open = places
-            // An answer holds one batch at least; where batches are large it takes several.
-            while !open.isEmpty {
-                let request = AdminRequests.fetch(Dictionary(uniqueKeysWithValues: open.map { ($0, offsets[$0]!) }), partitionBytesMax: 16 << 10)
-                guard let response = session.callIfReachable(request, to: .broker(leader), versionMax: 11) else { break }
-                let before = found.count
-                for topic in response.responses {
-                    for part in topic.partitions {
-                        let place = TopicPartition(topic: topic.topic, partition: part.partitionIndex)
-                        if let offset = offsets[place], let time = Self.time(of: offset, in: part.records ?? [], end: part.highWatermark) { found[place] = time }
-                    }
-                }
-                if found.count == before { break }
-                open.removeAll { found[$0] != nil }
-            }
-        }
-        return found
-    }
-
-    private static func time(of offset: Int64, in records: [UInt8], end: Int64) -> Timestamp? {
-        var time: Timestamp?
-        let place = TopicPartition(topic: "", partition: 0)
-        guard let header = try? BatchHeader(records.span.bytes, at: 0), header.sizeInBytes <= records.count else { return nil }
-        // A transaction's marker, or what compaction has left, is nothing that the group has yet to read.
-        if header.isControl || header.recordCount == 0, header.nextOffset >= end || header.maxTimestamp <= 0 { return nil }
-        let first = FetchedChunk(place: place, bytes: Array(records[..<header.sizeInBytes]), from: Offset(offset), before: nil, highWatermark: 0)
-        try? first.forEachRecord { record, _ throws(RecordError) in
-            time = record.timestamp
-            return false
-        }
-        return time ?? Timestamp(milliseconds: header.maxTimestamp)
     }
 }
