@@ -12,7 +12,7 @@ import PackageDescription
 // Each row of the two tables is a directory of `Sources` or `Tests`, and `uses` lists exactly what it imports.
 // `MODULES=Records,CommitLog swift test` builds and tests only those modules and their dependencies.
 
-enum Kind { case library, c, cxx(links: String), system(pkgConfig: String, apt: String), program }
+enum Kind { case library, c, cxx(links: String), system(pkgConfig: String?, apt: String), program }
 
 /// The optimizer takes three quarters of a module's compile time in a release build. See docs/internals/contributing.md.
 enum Optimization {
@@ -169,8 +169,9 @@ let modules: [Module] = [
     Module("Server/WebConsole", optimize: .size, uses: "Admin Authentication BalancePlanner Balancing BalancingAdmin BrokerCore BrokerRuntime CAssets CSearch CVersion Client ClientRuntime Configuration Coordination CoreProperties Cryptography HTTPClients HTTPServing HashTreeCollections Host JSONValues Messages Metadata Partitions Platform Records SchemaAPIs SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares Telemetry Vocabulary Wire Znodes"),
 
     Module("Clients/Admin", optimize: .size, uses: "Client Messages Records Vocabulary Wire"),
+    Module("Clients/CCSV", kind: .system(pkgConfig: nil, apt: "libcsv-dev")),
     Module("Clients/Client", optimize: .size, uses: "Authentication Cryptography Messages Records Vocabulary Wire ZooKeeper"),
-    Module("Clients/ClientRuntime", uses: "Admin CJansson CLinux Client ClientSessions ClientSockets JSONValues Messages Platform Records SystemCalls TLS Vocabulary"),
+    Module("Clients/ClientRuntime", uses: "Admin CCSV CJansson CLinux Client ClientSessions ClientSockets JSONValues Messages Platform Records SystemCalls TLS Vocabulary"),
     Module("Clients/ClientSessions", optimize: .size, uses: "Admin Client Messages Records Vocabulary Wire ZooKeeper"),
     Module("Clients/ClientSockets", uses: "Admin Client Platform SystemCalls TLS Vocabulary"),
     Module("Clients/Needletail", uses: "Admin Authentication Client ClientSessions ClientSockets Logging Messages Platform Records TLS Vocabulary Wire ZooKeeper"),
@@ -181,11 +182,11 @@ let modules: [Module] = [
     Module("Clients/SecurityAdmin", optimize: .off, uses: "Admin Authentication Client Cryptography Messages Metadata Vocabulary"),
 
     Module("Tools/BenchLoad", uses: "Client ClientRuntime ClientSessions Messages Records TLS Vocabulary Wire ZooKeeper"),
-    Module("Tools/BenchTool", optimize: .off, uses: "Admin ArgumentParser Authentication BenchLoad CAssets CLinux CVersion CYAML Client ClientRuntime ClientSessions ClientSockets CommandSupport ConfigSources Cryptography JSONValues Messages Platform SystemCalls Vocabulary ZooKeeper"),
+    Module("Tools/BenchTool", optimize: .off, uses: "Admin ArgumentParser Authentication BenchLoad CAssets CLinux CVersion Client ClientRuntime ClientSessions ClientSockets CommandSupport ConfigSources Cryptography JSONValues Messages Platform SystemCalls Vocabulary ZooKeeper"),
     Module("Tools/COldGlibc", kind: .c),
     Module("Tools/CSingleThread", kind: .c),
     Module("Tools/CYAML", kind: .system(pkgConfig: "yaml-0.1", apt: "libyaml-dev")),
-    Module("Tools/CommandSupport", optimize: .size, uses: "Admin ArgumentParser Authentication Client ClientRuntime ClientSessions ClientSockets ConfigSources Configuration CoreProperties JSONValues Messages Metadata Records SecurityAdmin SystemCalls TLS Vocabulary Wire ZooKeeper"),
+    Module("Tools/CommandSupport", optimize: .size, uses: "Admin ArgumentParser Authentication CYAML Client ClientRuntime ClientSessions ClientSockets ConfigSources Configuration CoreProperties JSONValues Messages Metadata Records SecurityAdmin SystemCalls TLS Vocabulary Wire ZooKeeper"),
     Module("Tools/MirrorCopy", uses: "Admin Client Messages Records Vocabulary Wire"),
     Module("Tools/MirrorTool", optimize: .off, uses: "Admin ArgumentParser Assembly BrokerRuntime Client ClientRuntime CommandSupport ConfigSources Configuration Coordinators CoreProperties HTTPServing Host JSONValues Messages Metadata MirrorCopy Platform Records SchemaClient SchemaRegistry Schemas SecurityAdmin Server Shares TLS Vocabulary Wire"),
     Module("Tools/QueueTool", optimize: .size, uses: "Admin ArgumentParser CLinux Client ClientRuntime ClientSessions CommandSupport Configuration CoreProperties JSONValues Messages Metadata Records Shares Vocabulary"),

@@ -3,7 +3,7 @@
 
 # The Debian packages with the archives of static-link.cfg, and the console's chart library.
 static_packages=(liblz4-dev libzstd-dev libsnappy-dev zlib1g-dev libre2-dev libjansson-dev libevent-dev libstdc++-12-dev
-    libpcre2-dev libexpat1-dev libyaml-dev libprotobuf-dev libjs-chart.js)
+    libpcre2-dev libexpat1-dev libyaml-dev libcsv-dev libprotobuf-dev libjs-chart.js)
 
 print_notice() {  # TITLE FILE...
     printf '\n\n==== %s ====\n\n' "$1"

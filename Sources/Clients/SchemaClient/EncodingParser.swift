@@ -14,6 +14,10 @@ package struct EncodingParser: RecordParser {
         (self.parser, self.key, self.value) = (parser, key, value)
     }
 
+    package var header: [UInt8]? { parser.header }
+
+    package func continues(after line: ArraySlice<UInt8>) -> Bool { parser.continues(after: line) }
+
     package func record(from line: ArraySlice<UInt8>, at time: Timestamp) throws(LineProblem) -> RecordToSend?
     {
         guard var record = try parser.record(from: line, at: time) else { return nil }

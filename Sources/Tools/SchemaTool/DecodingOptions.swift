@@ -52,13 +52,26 @@ private struct RegistryDecoder: RecordDecoder {
     func decode(_ record: RecordView, of topic: String, in records: UnsafeRawBufferPointer) throws
         -> DecodedRecord
     {
+        try retrying {
+            DecodedRecord(
+                key: field(try keys[topic]?.decode(record, in: records)),
+                value: field(try values[topic]?.decode(record, in: records)))
+        }
+    }
+
+    func key(of record: RecordView, of topic: String, in records: UnsafeRawBufferPointer) throws -> String? {
+        guard let decoder = keys[topic],
+            case .decoded(let json, _) = try retrying({ try decoder.decode(record, in: records) })
+        else { return nil }
+        return json
+    }
+
+    private func retrying<Value>(_ body: () throws -> Value) throws -> Value {
         var failures = 0
         while true {
             do {
                 if failures > 0 { try session.prepareRetry() }
-                return DecodedRecord(
-                    key: field(try keys[topic]?.decode(record, in: records)),
-                    value: field(try values[topic]?.decode(record, in: records)))
+                return try body()
             } catch {
                 guard waitsForRegistry, isOutage(error) else { throw reported(error) }
                 // The first failure may only mean that the idle connection was closed.

@@ -27,6 +27,7 @@ package struct EncodingOptions: ParsableArguments {
     package init() {}
 
     package var encodesKeys: Bool { keySubject != nil || keySchemaID != nil }
+    package var encodesValues: Bool { valueSubject != nil || valueSchemaID != nil }
     private var key: Choice { (keySubject, keyVersion, keySchemaID, keyMessage) }
     private var value: Choice { (valueSubject, valueVersion, valueSchemaID, valueMessage) }
 
@@ -46,7 +47,7 @@ package struct EncodingOptions: ParsableArguments {
     package func wrap(_ parser: any RecordParser, topic: String, _ connection: ConnectionOptions) throws
         -> any RecordParser
     {
-        guard encodesKeys || valueSubject != nil || valueSchemaID != nil else { return parser }
+        guard encodesKeys || encodesValues else { return parser }
         return try withRegistry(connection) { registry in
             func encoder(_ choice: Choice, isKey: Bool) throws -> FieldEncoder? {
                 let usual = FieldDecoder.subject(of: topic, isKey: isKey, context: nil)

@@ -2,12 +2,15 @@ import CJansson
 package import Client
 package import Vocabulary
 
-/// Reads the lines that `consume --format json` prints. It uses Jansson's nodes, because `JSON` would copy every value.
-package struct JSONRecordParser: RecordParser {
+/// Reads what `consume --format json`, `kcat -J` and `rpk topic consume` print. It uses Jansson's nodes, because `JSON` would
+/// copy every value.
+package final class JSONRecordParser: RecordParser {
     private typealias Node = UnsafeMutablePointer<json_t>
 
     private let keepsPartitions: Bool
     private let keepsTimestamps: Bool
+    /// Within an indented object, as rpk and jq print it.
+    private var isOpen: Bool = false
 
     package init(keepsPartitions: Bool, keepsTimestamps: Bool) {
         (self.keepsPartitions, self.keepsTimestamps) = (keepsPartitions, keepsTimestamps)
@@ -17,8 +20,19 @@ package struct JSONRecordParser: RecordParser {
         "key", "keyBase64", "value", "valueBase64", "headers", "timestamp", "partition",
     ]
     /// The command line and the broker decide these.
-    private static let ignoredFields: [String] = ["topic", "offset", "timestampType"]
+    private static let ignoredFields: [String] = [
+        "topic", "offset", "timestampType", "tstype", "broker",
+    ]
+    /// kcat's names for a record's fields, and rpk's for a header's.
+    private static let recordAliases: [(String, String)] = [("payload", "value"), ("ts", "timestamp")]
+    private static let headerAliases: [(String, String)] = [("key", "name")]
     private static let headerFields: [String] = ["name", "nameBase64", "value", "valueBase64"]
+
+    package func continues(after line: ArraySlice<UInt8>) -> Bool {
+        if line.first == UInt8(ascii: "{") { isOpen = line.dropFirst().dropLast().isBlank }
+        if line.first == UInt8(ascii: "}") { isOpen = false }
+        return isOpen
+    }
 
     package func record(from line: ArraySlice<UInt8>, at time: Timestamp) throws(LineProblem) -> RecordToSend?
     {
@@ -27,9 +41,14 @@ package struct JSONRecordParser: RecordParser {
         if text.isBlank { return nil }
         let root = try Self.parse(text)
         defer { json_decref(root) }
+        Self.rename(Self.recordAliases, in: root)
         try Self.checkFields(of: root, "a record", Self.recordFields, ignoring: Self.ignoredFields)
-        // On a compacted topic, a forgotten value would delete the key.
-        guard json_object_get(root, "value") != nil || json_object_get(root, "valueBase64") != nil else {
+        // On a compacted topic, a forgotten value would delete the key. But rpk leaves out that of a tombstone.
+        func has(_ name: String) -> Bool { json_object_get(root, name) != nil }
+        guard
+            has("value") || has("valueBase64")
+                || has("offset") && has("key") && !has("timestampType") && !has("tstype")
+        else {
             throw LineProblem("the record has no value; write \"value\":null for a tombstone")
         }
         var record = RecordToSend(
@@ -59,6 +78,17 @@ package struct JSONRecordParser: RecordParser {
         }
         throw LineProblem(
             "invalid JSON at column \(error.column): \(reason); write one object per line, in UTF-8")
+    }
+
+    /// With both names, the alias stays as an unknown field.
+    private static func rename(_ aliases: [(String, String)], in object: Node) {
+        for (alias, name) in aliases {
+            guard let value = json_object_get(object, alias), json_object_get(object, name) == nil else {
+                continue
+            }
+            json_object_set(object, name, value)
+            json_object_del(object, alias)
+        }
     }
 
     /// An unknown field is an error, because ignoring a misspelled one would lose its data.
@@ -117,10 +147,12 @@ package struct JSONRecordParser: RecordParser {
         guard node.pointee.type == JSON_ARRAY else {
             throw LineProblem("headers must be an array such as [{\"name\":\"source\",\"value\":\"cli\"}]")
         }
+        if json_array_get(node, 0)?.pointee.type == JSON_STRING { return try alternatingHeaders(node) }
         var headers: [RecordToSend.Header] = []
         for index in 0..<json_array_size(node) {
             let header: Node = json_array_get(node, index)
             do throws(LineProblem) {
+                rename(headerAliases, in: header)
                 try checkFields(of: header, "a header", headerFields)
                 // `consume` prints an approximate name beside the exact one.
                 if member("nameBase64", of: header) != nil { json_object_del(header, "name") }
@@ -133,6 +165,19 @@ package struct JSONRecordParser: RecordParser {
             }
         }
         return headers
+    }
+
+    /// kcat's form.
+    private static func alternatingHeaders(_ list: Node) throws(LineProblem) -> [RecordToSend.Header] {
+        try stride(from: 0, to: json_array_size(list), by: 2).map { index throws(LineProblem) in
+            guard let name = string(json_array_get(list, index)), let value = json_array_get(list, index + 1),
+                [JSON_STRING, JSON_NULL].contains(value.pointee.type)
+            else {
+                throw LineProblem(
+                    "header \(index / 2 + 1): expected a name and then its value, as kcat prints them")
+            }
+            return RecordToSend.Header(keyBytes: name, value: string(value))
+        }
     }
 
     /// -1 is Kafka's value for a record without a timestamp.

@@ -4,7 +4,10 @@ import Glibc
 package struct LineProblem: Error {
     package let message: String
 
-    package init(_ message: String) { self.message = message }
+    /// No later line can be a record either.
+    let isFatal: Bool
+
+    package init(_ message: String, isFatal: Bool = false) { (self.message, self.isFatal) = (message, isFatal) }
 }
 
 /// Splits standard input into numbered lines.
@@ -13,11 +16,14 @@ package struct LineReader {
     private let isRaw: Bool
     private var bytes: [UInt8] = []
     private var start = 0
-    /// No line feed is between `start` and here.
+    /// No record ends between `start` and here.
     private var searched = 0
+    /// The lines of the current record that have ended, and their bytes.
+    private var continued: (count: Int, bytes: Int) = (0, 0)
+    private var nextNumber: Int = 1
     private var isSkippingLongLine = false
     private(set) var isAtEnd = false
-    /// Of the last line returned, starting at 1.
+    /// Where the last record began, starting at 1.
     private(set) var number = 0
     /// Why the input ended early.
     package private(set) var failure: String?
@@ -33,7 +39,7 @@ package struct LineReader {
     /// Reads what is there, at most 64 KiB.
     /// - Parameter isInterrupted: the writer may have been killed within a line, which is then no record.
     mutating func fill(isInterrupted: Bool = false) {
-        if searched - start > Self.lineBytesMax { (start, isSkippingLongLine) = (searched, true) }
+        if searched - start > Self.lineBytesMax { (start, isSkippingLongLine, continued.bytes) = (searched, true, 0) }
         bytes.removeFirst(start)
         (start, searched) = (0, searched - start)
         let kept = bytes.count
@@ -52,13 +58,19 @@ package struct LineReader {
     }
 
     /// The next complete line without its line ending. At the end of the input, the last line needs none.
-    mutating func next() throws(LineProblem) -> ArraySlice<UInt8>? {
-        let lineFeed = bytes[searched...].firstIndex(of: Self.lineFeed)
+    /// - Parameter parser: may join several lines.
+    mutating func next(for parser: any RecordParser) throws(LineProblem) -> ArraySlice<UInt8>? {
+        var lineFeed = bytes[searched...].firstIndex(of: Self.lineFeed)
+        while let end = lineFeed, parser.continues(after: bytes[(start + continued.bytes)...end]) {
+            continued = (continued.count + 1, end + 1 - start)
+            lineFeed = bytes[(end + 1)...].firstIndex(of: Self.lineFeed)
+        }
         searched = lineFeed.map { $0 + 1 } ?? bytes.count
         guard lineFeed != nil || isAtEnd && (start < bytes.count || isSkippingLongLine) else { return nil }
         var line = bytes[start..<(lineFeed ?? bytes.count)]
         start = searched
-        number += 1
+        number = nextNumber
+        nextNumber += 1 + exchange(&continued, with: (0, 0)).count
         if isSkippingLongLine || line.count > Self.lineBytesMax {
             isSkippingLongLine = false
             throw LineProblem("the line is longer than \(Self.lineBytesMax >> 20) MiB; split it into several records")
@@ -79,7 +91,8 @@ package struct LineReader {
     }
 
     /// Drops the incomplete line.
-    private mutating func stop(_ reason: String) {
+    mutating func stop(_ reason: String) {
+        continued = (0, 0)
         (bytes, start, searched, isSkippingLongLine) = ([], 0, 0, false)
         (isAtEnd, failure) = (true, reason)
     }

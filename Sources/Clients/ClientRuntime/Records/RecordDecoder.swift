@@ -5,6 +5,9 @@ package protocol RecordDecoder {
     /// - Throws: to stop before this record.
     func decode(_ record: RecordView, of topic: String, in records: UnsafeRawBufferPointer) throws
         -> DecodedRecord
+
+    /// Nil unless it is decoded.
+    func key(of record: RecordView, of topic: String, in records: UnsafeRawBufferPointer) throws -> String?
 }
 
 package struct DecodedRecord {

@@ -39,9 +39,10 @@ package struct RecordInput {
     mutating func next(at time: Timestamp) -> RecordToSend? {
         while true {
             do throws(LineProblem) {
-                guard let line = try lines.next() else { return nil }
+                guard let line = try lines.next(for: parser) else { return nil }
                 rejects?.hold(line, number: lines.number)
                 guard var record = try parser.record(from: line, at: time) else {
+                    rejects?.header = parser.header
                     rejects?.finish(lines.number, isRejected: false)
                     continue
                 }
@@ -56,7 +57,11 @@ package struct RecordInput {
                 warnIfSeconds(record.timestamp)
                 return record
             } catch {
-                rejectLine(error.message)
+                if error.isFatal {
+                    lines.stop("line \(lines.number): \(error.message)")
+                } else {
+                    rejectLine(error.message)
+                }
             }
         }
     }

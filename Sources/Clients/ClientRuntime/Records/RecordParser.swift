@@ -6,6 +6,17 @@ package protocol RecordParser {
     /// - Parameter time: the timestamp of a record that has none of its own.
     /// - Returns: nil for a blank line that cannot be a record.
     func record(from line: ArraySlice<UInt8>, at time: Timestamp) throws(LineProblem) -> RecordToSend?
+
+    /// Whether the record goes on after this line, which includes its line feed. It is called for each line in turn.
+    func continues(after line: ArraySlice<UInt8>) -> Bool
+
+    /// The line without which the others cannot be read.
+    var header: [UInt8]? { get }
+}
+
+extension RecordParser {
+    package func continues(after line: ArraySlice<UInt8>) -> Bool { false }
+    package var header: [UInt8]? { nil }
 }
 
 extension ArraySlice<UInt8> {

@@ -23,9 +23,14 @@ package final class RecordPrinter {
     private let format: RecordFormat
     private let decoder: (any RecordDecoder)?
     private let countMax: Int
+    private let key: String?
     private let piped: PipedRecords?
 
-    package init(format: RecordFormat, decoder: (any RecordDecoder)?, countMax: Int?, commits: Bool) {
+    /// - Parameter key: only the records with it are printed.
+    package init(
+        format: RecordFormat, decoder: (any RecordDecoder)?, key: String?, countMax: Int?, commits: Bool
+    ) {
+        self.key = key
         piped = commits && Output().isPipe ? PipedRecords() : nil
         (self.format, self.decoder, self.countMax) = (format, decoder, countMax ?? .max)
     }
@@ -55,8 +60,12 @@ package final class RecordPrinter {
             let room = output.room
             isBlocked = room == 0
             if isBlocked { break }
-            let count = try session.read(atMost: min(Self.stepCount, countMax - printed), at: now()) {
+            let count = try session.read(
+                atMost: key == nil ? min(Self.stepCount, countMax - printed) : Self.stepCount, at: now()
+            ) {
                 record, payload, place, serial in
+                if printed >= countMax { return false }
+                if let key, !has(key, record, of: place, payload) { return decoderFailure == nil }
                 // A record that will not fit goes alone, so that those before it are confirmed.
                 let size: Int =
                     (record.view.key?.count ?? 0) + (record.view.value?.count ?? 0) + Self.framingBytes
@@ -67,10 +76,10 @@ package final class RecordPrinter {
                 }
                 format.write(record, decoded, of: place, payload, &output)
                 piped?.add(record, of: place, serial: serial, endingAt: output.position)
+                printed += 1
                 return true
             }
             if count == 0 { break }
-            printed += count
         }
         return false
     }
@@ -89,6 +98,25 @@ package final class RecordPrinter {
         if isBlocked || output.isClosed { return false }
         if piped == nil { session.partitions.confirm() }
         return true
+    }
+
+    /// A decoded key matches as JSON, and a decoded string also without its quotes.
+    private func has(
+        _ key: String, _ record: FetchedChunk.Record, of place: TopicPartition, _ payload: RawSpan
+    ) -> Bool {
+        guard let range = record.view.key else { return false }
+        return payload.withUnsafeBytes { bytes in
+            if range.count == key.utf8.count, bytes[range].elementsEqual(key.utf8) { return true }
+            do {
+                guard let text = try decoder?.key(of: record.view, of: place.topic, in: bytes) else {
+                    return false
+                }
+                return text.exact == key.exact || text.exact == Escape.json(key).exact
+            } catch {
+                decoderFailure = error
+                return false
+            }
+        }
     }
 
     /// Nil if the decoder has failed.

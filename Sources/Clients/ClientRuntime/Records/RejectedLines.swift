@@ -8,6 +8,8 @@ package final class RejectedLines {
     private var pending: [Int: (line: [UInt8], isRejected: Bool)] = [:]
     private var first: Int = 1
     package private(set) var failure: String?
+    /// Begins the file.
+    var header: [UInt8]?
 
     package init(appendingTo path: String) throws(LineProblem) {
         (self.path, descriptor) = (path, open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600))
@@ -28,12 +30,16 @@ package final class RejectedLines {
         if isRejected { pending[number]?.isRejected = true } else { pending[number] = nil }
         while !pending.isEmpty, pending[first]?.isRejected != false {
             if let line = pending.removeValue(forKey: first)?.line, failure == nil,
-                !writeAll(descriptor, line + [UInt8(ascii: "\n")])
+                !writeAll(descriptor, takeHeader() + line + [UInt8(ascii: "\n")])
             {
                 failure = "cannot write line \(first) to \(path): \(describe(errno))"
             }
             first += 1
         }
+    }
+
+    private func takeHeader() -> [UInt8] {
+        header.take().flatMap { lseek(descriptor, 0, SEEK_END) > 0 ? nil : $0 + [UInt8(ascii: "\n")] } ?? []
     }
 
     func rejectRemaining() { for number in pending.keys.sorted() { finish(number, isRejected: true) } }

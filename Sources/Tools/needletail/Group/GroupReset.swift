@@ -65,6 +65,9 @@ struct GroupReset: ParsableCommand {
         if topic.isEmpty, let missing = imported.flatMap({ Set($0.keys).subtracting(places).min() }) {
             throw Failure.failed("topic \(missing.topic) has no partition \(missing.partition)")
         }
+        if case let left = Set((imported ?? [:]).keys).subtracting(places), !left.isEmpty {
+            complain("warning: --topic and --partition leave out these rows of the file: \(abbreviated(left.sorted()))")
+        }
         let base = imported ?? committed
         if to == nil { places.removeAll { base[$0] == nil } }
         if places.isEmpty, let fromFile { throw Failure.failed("\(fromFile) has no offsets for these partitions") }
@@ -88,10 +91,7 @@ struct GroupReset: ParsableCommand {
         // Also when only some partitions were reset.
         let changed = Set(results.filter { $0.1 == .none }.map(\.0))
         let former = committed.filter { changed.contains($0.key) && wanted[$0.key] != $0.value }
-        if !former.isEmpty {
-            let rows = OffsetsFile.lines(former).joined(separator: " ")
-            complain("to undo, with the same connection options: echo \(rows) | xargs -n1 | needletail group reset --from-file - -- \(Escape.shellWord(name))")
-        }
+        if !former.isEmpty { OffsetsFile.printUndo(former, group: name) }
         if case let added = changed.filter({ committed[$0] == nil }).sorted(), !added.isEmpty, !committed.isEmpty {
             complain("warning: no undo for partitions that had no committed offset: \(abbreviated(added))")
         }

@@ -36,6 +36,7 @@ struct ConsumeCommand: ParsableCommand {
               needletail consume orders
               needletail consume orders --from end --follow
               needletail consume orders payments --from ago:2h --until ago:1h
+              needletail consume orders --key alice
               needletail consume orders --decode value
               needletail consume tasks --group workers --follow
               needletail consume orders --partition 0 --from 1000 --count 10 --format json
@@ -58,6 +59,7 @@ struct ConsumeCommand: ParsableCommand {
         transform: LogPosition.init(argument:))
     var until: LogPosition?
     @Option(name: .shortAndLong, help: "Read only this partition. May be repeated.") var partition: [Int32] = []
+    @Option(help: ArgumentHelp("Print only the records with this key. With --decode key, it is compared with the JSON.", valueName: "text")) var key: String?
     @Option(name: .shortAndLong, help: ArgumentHelp("Join this consumer group.", valueName: "name")) var group: String?
     @Flag(name: [.customShort("F"), .long], help: "Wait for new records until interrupted.")
     var follow = false
@@ -92,6 +94,7 @@ struct ConsumeCommand: ParsableCommand {
             throw ValidationError("--from and --timestamp cannot be used together.")
         }
         if group != nil, !partition.isEmpty { throw ValidationError("--group and --partition cannot be used together.") }
+        if group != nil, key != nil { throw ValidationError("--key cannot be used with --group, which would commit the other records unread.") }
         if follow, until != nil { throw ValidationError("--until and --follow cannot be used together.") }
         if group == "" { throw ValidationError("--group must not be empty.") }
         if let count, count < 1 { throw ValidationError("--count must be at least 1.") }
@@ -115,7 +118,7 @@ struct ConsumeCommand: ParsableCommand {
         if settings.topics.isEmpty { session.assign(Set(places)) }
         // An offset from the command line that never was in range is an error.
         if case .offset = start, group == nil { for place in places { session.partitions.seek(place, to: start) } }
-        let printer = RecordPrinter(format: format, decoder: decoder, countMax: count, commits: group != nil)
+        let printer = RecordPrinter(format: format, decoder: decoder, key: key, countMax: count, commits: group != nil)
         try Consumption(session, tls: try connection.config.load().kafkaTLS, printer, self, transactions).run()
         if verbose { complain("\(printer.printed) records from \(names.joined(separator: ", "))") }
         // Last, so that a group has committed the records that were printed.

@@ -4,6 +4,8 @@ import Client
 import ClientRuntime
 import CommandSupport
 import JSONValues
+import Messages
+import SchemaTool
 import Vocabulary
 
 /// Checks that a topic can keep JSON records with the partitions and timestamps that they bring.
@@ -16,6 +18,9 @@ final class CopyCheck {
     private let session: AdminSession
     private let keepsPartitions: Bool
     private let allowsExpired: Bool
+    /// Nil if the user vouches for the schema ids.
+    private let encoding: EncodingOptions?
+    private var schemas: ForeignSchemaCheck?
     /// Read when the first record needs it, because that takes a permission which producers may lack.
     private lazy var retention: TopicRetention? = readRetention()
     /// The records are in a topic of this cluster that keeps them no longer than the copy does.
@@ -25,6 +30,7 @@ final class CopyCheck {
         topic = command.topic
         keepsPartitions = command.partition == nil && !command.input.ignore.contains(.partition)
         allowsExpired = command.input.allowExpired
+        encoding = command.input.keepSchemaIds ? nil : command.encoding
         session = try AdminSession(command.connection, clientID: ProduceCommand.clientID)
         // Reports an unreachable cluster before the command waits for input.
         try session.refresh(topics: [topic])
@@ -35,6 +41,9 @@ final class CopyCheck {
     func requireTarget(for first: RecordToSend, in line: [UInt8]) throws -> Bool {
         guard let json = try? JSON.parse(line), let source = json["topic"]?.string else { return false }
         let view: ClusterView = try session.refresh(topics: [topic, source])
+        if let encoding, try !isInThisCluster(json, of: source) {
+            schemas = ForeignSchemaCheck(for: topic, encoding, session)
+        }
         // With the target's own name, the original is in another cluster, or gone.
         if !allowsExpired, source != topic, !view.partitions(of: source).isEmpty,
             let original = TopicRetention(of: source, session)
@@ -51,6 +60,24 @@ final class CopyCheck {
         }
         try requirePartitions(for: first, of: source, in: view)
         return true
+    }
+
+    /// Whether the record's place in this cluster has one with the same timestamp.
+    private func isInThisCluster(_ record: JSON, of source: String) throws -> Bool {
+        guard let offset = record["offset"]?.integer,
+            let time = (record["timestamp"] ?? record["ts"])?.integer, time > 0,
+            let place = session.view.partitions(of: source).first(where: {
+                Int64($0.partition) == record["partition"]?.integer
+            })
+        else { return false }
+        let found: OffsetOperations.Results = try OffsetOperations(session).list(
+            [place], at: -1, timeOf: [place: offset])
+        return (try? found[place]?.get().timestamp) == time
+    }
+
+    /// Why the record must not be sent.
+    func problem(of record: RecordToSend, at time: Timestamp) -> String? {
+        schemas?.problem(of: record) ?? expiryProblem(of: record, at: time)
     }
 
     /// Retention deletes whole segments, so a log has older records than its limit. An old export has even older ones.
@@ -90,7 +117,7 @@ final class CopyCheck {
     }
 
     /// The broker would acknowledge an expired record, and delete it at its next retention check.
-    func expiryProblem(of record: RecordToSend, at time: Timestamp) -> String? {
+    private func expiryProblem(of record: RecordToSend, at time: Timestamp) -> String? {
         let ageMs: Int64 = time.milliseconds - record.timestamp.milliseconds
         guard ageMs > Self.recentMs, record.timestamp.milliseconds >= 0, !allowsExpired, !expiresLikeOriginal,
             ageMs > retention?.newRecordAgeMs ?? TopicRetention.defaultAgeMs

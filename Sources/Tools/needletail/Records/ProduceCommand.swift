@@ -20,7 +20,10 @@ struct ProduceCommand: ParsableCommand {
             With --format json, each line is an object as 'consume --format json' prints it. It needs value or \
             valueBase64, and may have key, keyBase64, headers, timestamp and partition. A record whose timestamp \
             is beyond the topic's retention is not sent. For a copy, first create the topic with the partitions, \
-            the cleanup.policy and the retention of the original.
+            the cleanup.policy and the retention of the original. The JSON of 'kcat -J' and 'rpk topic consume' is read too. \
+            Records from another cluster are not sent if their schema id exists in this one.
+
+            With --format csv, the first row names the columns, and each other row becomes a JSON object of strings.
 
             With --acks all, the producer is idempotent, so retries do not duplicate or reorder records. \
             Prints a summary to standard error, and exits with 1 if any record was not delivered.
@@ -29,6 +32,7 @@ struct ProduceCommand: ParsableCommand {
               echo 'hello' | needletail produce greetings
               needletail produce orders --key-separator : --compression zstd < orders.txt
               needletail produce orders --header source=import --partition 0 < lines.txt
+              needletail produce orders --format csv --key-field id --json-column total < orders.csv
               echo 'remind alice' | needletail produce emails --delay 2h
               needletail produce orders --value-subject orders-value < orders.jsonl
               needletail consume orders --format json | needletail produce orders-copy --format json
@@ -64,8 +68,8 @@ struct ProduceCommand: ParsableCommand {
 
     func validate() throws {
         if batchBytes < 100 { throw ValidationError("--batch-bytes must be at least 100.") }
-        if encoding.encodesKeys, input.format == .text, input.keySeparator == nil {
-            throw ValidationError("A schema for keys requires --key-separator or --format json.")
+        if encoding.encodesKeys, !input.hasKeys {
+            throw ValidationError("A schema for keys requires --key-separator, --key-field, --key or --format json.")
         }
         if rejects != nil, acks == .none { throw ValidationError("--rejects needs the broker's responses; use --acks 1 or all.") }
         if delay != nil, header.contains(where: { $0.name.utf8.elementsEqual(DeliverySchedule.header) }) {
@@ -87,7 +91,7 @@ struct ProduceCommand: ParsableCommand {
         cluster.allowsTopicCreation = true
         cluster.confirmationTimeoutMs = deliveryTimeout
         try connection.target().allow(.change)
-        let parser = try encoding.wrap(input.parser, topic: topic, connection)
+        let parser = try encoding.wrap(input.parser(encodesKeys: encoding.encodesKeys), topic: topic, connection)
         let copy: CopyCheck? = input.format == .json ? try CopyCheck(self) : nil
         let rejected: RejectedLines?
         do { rejected = try rejects.map(RejectedLines.init) } catch { throw Failure.failed(error.message) }

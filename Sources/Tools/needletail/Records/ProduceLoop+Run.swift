@@ -18,10 +18,10 @@ extension ProduceLoop {
             isCopy = try copy.requireTarget(for: first, in: line)
         }
         try waitForTopic()
-        if let first, isCopy, let problem = copy?.expiryProblem(of: first, at: wallClock()) {
+        if let first, isCopy, let problem = copy?.problem(of: first, at: wallClock()) {
             throw Failure.failed("nothing was sent, because of the first record: \(problem)")
         }
-        check = copy?.expiryProblem
+        check = copy?.problem
         do { try sendInput() } catch {
             switch error {
             case .unknownPartition(let partition):

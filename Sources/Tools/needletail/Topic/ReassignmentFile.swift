@@ -19,7 +19,13 @@ enum ReassignmentFile {
     /// - Parameter path: `-` for standard input.
     static func read(_ path: String) throws -> [Assignment] {
         let bytes: [UInt8] = try Array(readInput(path).utf8)
-        guard let document = JSON(parsing: bytes), document["version"]?.number ?? 1 == 1,
+        let document: JSON
+        do { document = try JSON.parse(bytes) } catch {
+            throw Failure.failed(
+                "\(path), line \(error.line), column \(error.column): \(error.reason); the file must hold only one plan, in JSON"
+            )
+        }
+        guard document["version"]?.number ?? 1 == 1,
             let entries = document["partitions"]?.array, !entries.isEmpty
         else {
             throw Failure.failed(#"\#(path) is not JSON of the form {"version":1,"partitions":[...]}"#)

@@ -1,0 +1,3 @@
+#pragma clang module import SwiftGlibc
+
+#include <csv.h>
