@@ -1,4 +1,4 @@
-"""Runs experiments, prints their figures as Markdown, and rewrites their sections of docs/reference/performance.md.
+"""Runs experiments and prints their figures as Markdown. With --page, rewrites their sections of the manual.
 
 Use a release build and an idle machine. The default set is `headline`, and `page` is everything on the page.
 `bench/run EXPERIMENT --help` shows an experiment's method and flags. The exit status is 1 if an experiment failed,
@@ -174,8 +174,8 @@ def main(words: list[str]) -> int:
     parser.description = __doc__
     parser.set_defaults(kafka=os.environ.get("KAFKA_HOME") or None)
     parser.add_argument("--list", action="store_true", help="list the experiments, with estimated durations")
-    parser.add_argument("--page", type=Path, help="the page to rewrite (default: none with --smoke or --side)")
-    parser.add_argument("--no-page", action="store_true", help="only print the figures")
+    parser.add_argument("--page", type=Path, nargs="?", const=page.PAGE, metavar="FILE",
+                        help="rewrite the sections of this file (default: the performance page and the README)")
     if unknown := [name for name in names if name not in known]:
         parser.error(f"unknown experiment '{unknown[0]}'; see --list")
     flags = parser.parse_args(words[len(named):])
@@ -184,5 +184,4 @@ def main(words: list[str]) -> int:
             smallest = next(title for title, members in sets.items() if name in members)
             print(f"{name:20}{each.minutes:4} min  {smallest:9}{each.method.splitlines()[0]}")
         return 0
-    destination = flags.page or (None if flags.smoke or flags.side else page.PAGE)
-    return perform_all(parser, flags, experiments, named, None if flags.no_page else destination)
+    return perform_all(parser, flags, experiments, named, flags.page)

@@ -29,8 +29,16 @@ def sections(text: str) -> dict[str, str]:
     return {found[2]: found[0] for found in SECTION.finditer(text)}
 
 
+def cases(text: str) -> set[str]:
+    """The first cells of a section's rows."""
+    return {cell.strip(" *†") for cell in re.findall(r"^\|([^|]*)\|", text, re.MULTILINE)}
+
+
 def rewrite(page: Path, name: str, text: str) -> None:
     """Also updates the page's summary, and its copy in the README."""
+    if missing := cases(sections(page.read_text()).get(name, "")) - cases(text):
+        raise RuntimeError(f"this run lacks {', '.join(sorted(missing))}, so the page is unchanged; "
+                           "measure them too, or delete them from the page first")
     new = SECTION.sub(lambda old: f"{old[1]}{text}\n" if old[2] == name else old[0], page.read_text())
     replace(page, summary.replaced(new, sections(new)))
     if page == PAGE:

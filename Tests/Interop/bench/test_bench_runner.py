@@ -52,6 +52,14 @@ def test_only_the_sections_of_finished_experiments_change(tmp_path, capsys):
     assert "Needletail / baseline" in capsys.readouterr().out and "baseline" not in text
 
 
+def test_a_partial_run_drops_no_row_and_only_page_writes(tmp_path, monkeypatch, capsys):
+    (file := tmp_path / "page.md").write_text(text := PAGE.replace("stale", "| a case that takes hours | 1 |"))
+    monkeypatch.setattr(page, "PAGE", file)
+    assert command.main(["startup", "--smoke"]) == 0
+    assert command.main(["startup", "--smoke", "--page"]) == 1
+    assert file.read_text() == text and "lacks a case that takes hours" in capsys.readouterr().err
+
+
 def test_a_failed_round_keeps_the_figures_of_the_others(tmp_path, monkeypatch):
     (tmp_path / "shape-keyed.conf").write_text("command=produce\npartitions=1\nrecord-size=huge\n")
     (tmp_path / "shape-quiet.conf").write_text("command=produce\npartitions=1\nrate=100\n")
@@ -142,5 +150,5 @@ def test_bad_input_is_refused_before_anything_runs(words, message, capsys):
 def test_cpu_steal_during_a_run_is_reported(monkeypatch, capsys):
     readings = iter([[100] * 8, [150, 100, 120, 123, 100, 100, 100, 107]])
     monkeypatch.setattr(command.machine, "cpu_ticks", lambda: next(readings))
-    assert command.main(["startup", "--smoke", "--no-page"]) == 0
+    assert command.main(["startup", "--smoke"]) == 0
     assert "The host took 7% of" in capsys.readouterr().out

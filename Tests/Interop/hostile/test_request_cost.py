@@ -25,7 +25,7 @@ def is_within_limits(load, figures):
 
 
 def count(loads, saved):
-    words = f"request-cost --no-page --count libc --loops 2 --steps 200 --loads {','.join(loads)} --json"
+    words = f"request-cost --count libc --loops 2 --steps 200 --loads {','.join(loads)} --json"
     environment = os.environ | {"PYTHONPATH": str(ROOT / "bench"), "KAFKA_HOME": ""}
     subprocess.run([sys.executable, "-m", "runner", *words.split(), saved], env=environment, check=True)
     return {row["case"].split(",")[0]: row["figures"] for row in map(json.loads, saved.read_text().splitlines())}
