@@ -3,7 +3,7 @@ import MirrorCopy
 /// A topic's faults of one kind, with their remedy.
 struct FaultDescription {
     private static let partitionsMax: Int = 10
-    private static let manual: String = "see 'When the source loses records' in docs/operate/migration.md"
+    private static let manual: String = "see 'When the source loses records' in docs/operate/standby.md"
 
     let kind: MirrorFault.Kind
     let message: String
