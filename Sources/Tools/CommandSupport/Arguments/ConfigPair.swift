@@ -1,4 +1,5 @@
 import ArgumentParser
+import Vocabulary
 
 /// `name=value`, as in `--config`. A duration such as `7d` or a size such as `1GiB` becomes the number that brokers take.
 package struct ConfigPair: ExpressibleByArgument {
@@ -10,6 +11,19 @@ package struct ConfigPair: ExpressibleByArgument {
         guard let pair = NameAndValue(argument: argument) else { return nil }
         (name, value) = (pair.name, Self.number(pair.value, for: pair.name).map(String.init) ?? pair.value)
         hadUnit = value != pair.value
+    }
+
+    /// Whether a broker's spelling of a value means the same as this one.
+    package func matches(_ stored: String?) -> Bool {
+        func parts(_ text: String) -> [String] {
+            text.split(separator: ",").map { String($0).trimmed }.map {
+                Int64($0).map(String.init) ?? Double($0).map {
+                    Int64(exactly: $0).map(String.init) ?? "\($0)"
+                }
+                    ?? Bool($0.lowercased()).map(String.init) ?? $0
+            }.sorted()
+        }
+        return stored.map(parts) == parts(value)
     }
 
     /// Nil leaves the text to the broker. A fraction of a unit is never rounded to 0, which would delete everything.

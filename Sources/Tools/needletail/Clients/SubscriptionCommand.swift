@@ -100,15 +100,16 @@ struct SubscriptionDelete: ParsableCommand {
             """)
 
     @Argument(help: "The subscription's name.") var name: String
-    @Flag(help: "Succeed if it does not exist.") var ifExists: Bool = false
+    @Flag(help: "Do not warn if it does not exist.") var ifExists: Bool = false
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
         let session = try AdminSession(connection)
         guard try session.subscriptionNames().contains(where: { $0.exact == name.exact }) else {
             if ifExists { return }
-            throw Failure.failed(
-                "subscription \(name) does not exist; run 'needletail client subscription list' to list them")
+            return complain(
+                "warning: subscription \(name) does not exist; run 'needletail client subscription list' to list them"
+            )
         }
         try session.alter(
             AdminRequests.alterConfigs(

@@ -61,6 +61,11 @@ struct TopicAlter: ParsableCommand {
         let changes: RetentionPreview.Changes = config.map { ($0.name, $0.value) } + deleteConfig.map { ($0, nil) }
         ConfigAdvice.warnOfMissingUnits(in: config)
         try requireKnownDeletions(session)
+        var partitions: Int32? = partitions
+        if let count = partitions, try session.refresh(topics: [name]).partitions(of: name).count == count {
+            print("\(name) already has \(CommandSupport.count(Int(count), "partition"))")
+            partitions = nil
+        }
         if let partitions { try checkGrowth(to: partitions, with: changes, session) }
         let watch: MoveWatch? = try replicationFactor.map { try planReplicationFactor(Int32($0), session) }
         if !changes.isEmpty {

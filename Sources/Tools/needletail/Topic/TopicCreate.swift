@@ -27,7 +27,7 @@ struct TopicCreate: ParsableCommand {
         name: .shortAndLong,
         help: ArgumentHelp("Set a topic config. May be repeated.", valueName: "name=value"))
     var config: [ConfigPair] = []
-    @Flag(help: "Succeed if a topic already exists.") var ifNotExists = false
+    @Flag(help: "Succeed even if an existing topic does not match the options.") var ifNotExists = false
     @Flag(help: "Validate the request without creating anything.") var validateOnly = false
     @Flag(help: "Print one line of JSON per topic.") var json = false
 
@@ -46,7 +46,12 @@ struct TopicCreate: ParsableCommand {
         var failed = false
         for topic in response.topics {
             let code = ErrorCode.of(topic.errorCode)
-            if code == .none || (code == .topicAlreadyExists && ifNotExists) {
+            if code == .topicAlreadyExists, !ifNotExists,
+                let option = try session.unmetOption(of: topic.name, partitions: partitions, replicationFactor: replicationFactor, configs: config)
+            {
+                failed = true
+                complain("error: topic \(topic.name) already exists, and does not match \(option); use 'needletail topic alter'")
+            } else if code == .none || code == .topicAlreadyExists {
                 report(topic, isNew: code == .none)
                 ConfigAdvice.warnOfMinimumISR(in: config, of: topic.name) { Int(topic.replicationFactor) }
             } else {
@@ -65,7 +70,7 @@ struct TopicCreate: ParsableCommand {
                     ("id", topic.topicId == .zero ? .null : .string("\(topic.topicId)")),
                     ("partitions", .int(Int64(topic.numPartitions))),
                 ]))
-        } else if validateOnly {
+        } else if validateOnly, isNew {
             print("\(topic.name): could be created")
         } else {
             let partitions =

@@ -63,7 +63,7 @@ struct TopicDelete: ParsableCommand {
 
     @Argument(help: "Names of the topics.") var names: [String]
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Succeed if a topic does not exist.") var ifExists = false
+    @Flag(help: "Do not warn if a topic does not exist.") var ifExists = false
     @Flag(help: "Allow deleting internal topics, which loses all committed offsets, transaction state or schemas.") var force = false
     @Flag(help: "Do not ask for confirmation.") var yes: Bool = false
     @Flag(help: "Do not wait for a restore point with the newest records. --force implies it.") var skipBackup: Bool = false
@@ -91,7 +91,9 @@ struct TopicDelete: ParsableCommand {
             let name = topic.name ?? "?"
             if code == .none {
                 print("deleted \(name)")
-            } else if code != .unknownTopicOrPartition || !ifExists {
+            } else if code == .unknownTopicOrPartition {
+                if !ifExists { complain("warning: \(topicProblem(name, code, nil))") }
+            } else {
                 failed = true
                 complain("error: \(topicProblem(name, code, topic.errorMessage))")
             }

@@ -109,9 +109,12 @@ struct TopicReassign: ParsableCommand {
     private func submit(_ plan: [Assignment], _ session: AdminSession) throws {
         let request = AdminRequests.reassign(plan.map { ($0.topic, $0.partition, cancel ? nil : $0.replicas) })
         for topic in try session.call(request).responses {
-            let hasCancelled = cancel && topic.partitions.contains { $0.errorCode == 0 }
+            if cancel, topic.partitions.allSatisfy({ ErrorCode.of($0.errorCode) == .noReassignmentInProgress }) {
+                complain("warning: \(topic.name): there is no reassignment to cancel")
+                throw ExitCode.success
+            }
             for answer in topic.partitions where answer.errorCode != 0 {
-                if hasCancelled, ErrorCode.of(answer.errorCode) == .noReassignmentInProgress { continue }
+                if cancel, ErrorCode.of(answer.errorCode) == .noReassignmentInProgress { continue }
                 throw Failure.failed("\(topic.name)-\(answer.partitionIndex): \(brokerProblem(.of(answer.errorCode), answer.errorMessage))")
             }
         }

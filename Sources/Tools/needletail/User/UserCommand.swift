@@ -184,7 +184,7 @@ struct UserDelete: ParsableCommand {
     @Argument(help: "Names of the users.") var names: [String]
     @Option(help: ArgumentHelp("Delete the password for only this mechanism.", valueName: "name"))
     var mechanism: ScramMechanismArgument?
-    @Flag(help: "Succeed if a user does not exist.") var ifExists: Bool = false
+    @Flag(help: "Do not warn if a user does not exist.") var ifExists: Bool = false
     @Flag(help: "Allow deleting the user that this command authenticates as.") var force: Bool = false
     @OptionGroup var connection: ConnectionOptions
 
@@ -196,18 +196,15 @@ struct UserDelete: ParsableCommand {
             throw Failure.failed(
                 "this command authenticates as \(own); pass --force to delete that user anyway")
         }
-        var failed = false
         for name in names {
             let current = try needing(.describe) { try session.describe(name) }
             let candidates = mechanism.map { [$0.mechanism] } ?? ScramMechanism.allCases
             let mechanisms = candidates.filter { current[$0] != nil }
             if try !needing(.alter, { try delete(name, mechanisms.map(\.name), session) }), !ifExists {
-                failed = true
                 let problem = current.isEmpty ? "does not exist" : "has no password for that mechanism"
-                complain("error: user \(name) \(problem); run 'needletail user list' to list the users")
+                complain("warning: user \(name) \(problem); run 'needletail user list' to list the users")
             }
         }
-        if failed { throw ExitCode.failure }
     }
 
     /// - Returns: false if there was nothing to delete.

@@ -21,7 +21,7 @@ struct ZnodeDelete: ParsableCommand {
         name: [.customLong("if-version"), .customLong("version")],
         help: ArgumentHelp("Fail unless the znode has this version. -1 matches any.", valueName: "version"))
     var ifVersion: Int32 = -1
-    @Flag(help: "Succeed if a znode does not exist.") var ifExists = false
+    @Flag(help: "Do not warn if a znode does not exist.") var ifExists = false
     @Option(help: "Output format.") var format = ZnodeFormat.text
 
     func validate() throws {
@@ -42,7 +42,8 @@ struct ZnodeDelete: ParsableCommand {
         for path in paths {
             let (deleted, code) =
                 recursive ? try ZnodeSubtree.delete(path, session) : try deleteOne(path, session)
-            if code == .ok || code == .noNode && ifExists {
+            if code == .ok || code == .noNode && (ifExists || ifVersion == -1) {
+                if code == .noNode, !ifExists { complain("warning: \(path): \(ZnodeText.explain(code))") }
                 report(path, deleted)
             } else {
                 failed = true
