@@ -29,7 +29,7 @@ struct QueueCreate: ParsableCommand {
             """)
 
     /// The broker's defaults for these could delete unfinished tasks.
-    private static let topicConfigs: [(String, String)] = [
+    static let topicConfigs: [(String, String)] = [
         ("cleanup.policy", "delete"), ("retention.bytes", "-1"),
     ]
     /// For a group with Kafka's defaults.
@@ -75,7 +75,30 @@ struct QueueCreate: ParsableCommand {
     }
 
     func run() throws {
-        let (queues, group) = (try QueueSession(connection), group ?? topic)
+        let (group, (isNew, letters)) = (group ?? topic, try create(QueueSession(connection)))
+        guard json else {
+            return print(
+                "\(isNew ? "created" : "updated") queue \(topic), with group \(group) and dead-letter topic \(letters)"
+            )
+        }
+        print(
+            JSON.object([
+                ("topic", .string(topic)), ("group", .string(group)), ("deadLetterTopic", .string(letters)),
+                ("created", .bool(isNew)),
+            ]))
+    }
+
+    var chosenSettings: [String: String] {
+        [
+            QueueProperties.deliveryCountLimit.name: attempts.map { "\($0)" },
+            QueueProperties.retryBackoffMs.name: backoff.map { "\($0.milliseconds)" },
+            QueueProperties.taskTimeoutMs.name: taskTimeout.map { "\($0.milliseconds)" },
+            QueueProperties.ordersByKey.name: orderByKey.map { "\($0)" },
+        ].compactMapValues { $0 }
+    }
+
+    func create(_ queues: QueueSession) throws -> (isNew: Bool, deadLetterTopic: String) {
+        let group: String = group ?? topic
         let isNewGroup = try queues.describe(group) == nil
         if isNewGroup, try queues.isOtherGroup(group) {
             throw Failure.failed(WorkerSetup.otherGroupProblem(group))
@@ -106,18 +129,9 @@ struct QueueCreate: ParsableCommand {
         if let problem = try queues.set(letters.groupSettings + settings, for: group) {
             throw Failure.failed("group \(group): \(problem)")
         }
-        let reset = QueueProperties.autoOffsetReset.name
-        try start(group, queues, isAtOldest: !current.isChosen(reset) || current[reset] == "earliest")
+        try start(group, queues, isAtOldest: current.startsAtOldest)
         try holdBackRetention(queues, groupHolds: current[QueueProperties.keepsTasks.name] == "true")
-        guard json else {
-            let verb = isNew ? "created" : "updated"
-            return print("\(verb) queue \(topic), with group \(group) and dead-letter topic \(letters.topic)")
-        }
-        print(
-            JSON.object([
-                ("topic", .string(topic)), ("group", .string(group)),
-                ("deadLetterTopic", .string(letters.topic)), ("created", .bool(isNew)),
-            ]))
+        return (isNew, letters.topic)
     }
 
     /// - Returns: false if it exists.
@@ -131,28 +145,15 @@ struct QueueCreate: ParsableCommand {
         switch ErrorCode.of(result?.errorCode ?? -1) {
         case .none: return true
         case .topicAlreadyExists:
-            guard let option = try unmetOption(session) else { return false }
+            guard
+                let option = try session.unmetOption(
+                    of: topic, partitions: partitions, replicationFactor: replicationFactor, configs: config)
+            else { return false }
             throw Failure.failed(
                 "topic \(topic) exists, and does not match \(option); nothing was changed. "
                     + "Leave the option out, or use 'needletail topic alter' first")
         case let code: throw Failure.failed(topicProblem(topic, code, result?.errorMessage))
         }
-    }
-
-    private func unmetOption(_ session: AdminSession) throws -> String? {
-        let existing: [ClusterView.Partition] =
-            try session.refresh(topics: [topic]).topics[topic]?.partitions ?? []
-        // Another run has just created it, and this broker does not know it yet.
-        if existing.isEmpty { return nil }
-        if let partitions, existing.count != partitions { return "--partitions \(partitions)" }
-        if let replicationFactor, existing.contains(where: { $0.replicas.count < replicationFactor }) {
-            return "--replication-factor \(replicationFactor)"
-        }
-        if config.isEmpty { return nil }
-        let described: [DescribeConfigsResponse.DescribeConfigsResourceResult] = try session.configs(
-            AdminRequests.topicResource, topic)
-        return config.first { pair in !described.contains { $0.name == pair.name && $0.value == pair.value } }
-            .map { "--config \($0.name)=\($0.value)" }
     }
 
     /// - Parameter groupHolds: the group does so by itself, and only while the disks have space.
@@ -204,10 +205,7 @@ struct QueueCreate: ParsableCommand {
             values[limit] =
                 try queues.set([(limit, fallback)], for: group, validateOnly: true) == nil ? fallback : nil
         }
-        if let attempts { values[limit] = "\(attempts)" }
-        if let backoff { values[QueueProperties.retryBackoffMs.name] = "\(backoff.milliseconds)" }
-        if let taskTimeout { values[QueueProperties.taskTimeoutMs.name] = "\(taskTimeout.milliseconds)" }
-        if let orderByKey { values[QueueProperties.ordersByKey.name] = "\(orderByKey)" }
+        values.merge(chosenSettings) { $1 }
         return values.keys.sorted().map { ($0, values[$0]!) }
     }
 

@@ -1,5 +1,7 @@
 import CommandSupport
+import Configuration
 import Metadata
+import Shares
 
 /// The values in force of a share group's settings.
 struct QueueSettings {
@@ -15,6 +17,11 @@ struct QueueSettings {
 
     /// Nil if the broker has no such setting.
     subscript(name: String) -> String? { configs.first { $0.name == name }?.value }
+
+    var startsAtOldest: Bool {
+        !isChosen(QueueProperties.autoOffsetReset.name)
+            || self[QueueProperties.autoOffsetReset.name] == "earliest"
+    }
 
     /// Whether it was set on the group or on the brokers.
     func isChosen(_ name: String) -> Bool { configs.contains { $0.name == name && !$0.isDefault } }

@@ -39,6 +39,8 @@ struct SchemaFileOptions: ParsableArguments {
         transform: Self.parse(reference:))
     var reference: [SchemaReference] = []
 
+    var chosenFormat: SchemaFormat? { format.flatMap { SchemaFormat(rawValue: $0.rawValue.uppercased()) } }
+
     func read(_ path: String) throws -> SchemaSource {
         let chosen =
             format ?? path.exact.split(separator: ".").last.flatMap { Self.extensions[$0.lowercased()] }

@@ -15,7 +15,7 @@ enum Commands {
             subcommands: [
                 TopicCommand.self, ProduceCommand.self, ConsumeCommand.self, GroupCommand.self,
                 QueueCommand.self, SchemaCommand.self, TransactionCommand.self, ZnodeCommand.self,
-                ClientCommand.self, ProfileCommand.self,
+                ClientCommand.self, Apply.self, Export.self, ProfileCommand.self,
             ]),
         CommandGroup(
             name: "Security",

@@ -16,7 +16,7 @@ private let lockedOutExitCode: Int32 = 78
 /// Runs a broker until it is told to stop.
 func runBroker(
     _ properties: Properties, _ options: LoggingOptions, formats: Bool, upgradesData: Bool = false,
-    mayMove: Bool = false
+    mayMove: Bool = false, application: DevApplication? = nil
 ) -> Never {
     let signals = StopSignals()  // Before any other thread starts.
     let sink = LogSink(format: options.format)
@@ -51,6 +51,11 @@ func runBroker(
             if hasIdentity { IdentityKeeper.awaitEnrollment(of: node) }
             // A script that waits for this line can then read what recovery has logged.
             sink.flush()
+            if application?.apply(after: node.readyLine) == false {
+                code.store(EXIT_FAILURE, ordering: .relaxed)
+                kill(getpid(), SIGTERM)
+                return
+            }
             writeLine(
                 (JournalStream(STDOUT_FILENO)?.prefix(for: .info) ?? "") + node.readyLine, to: STDOUT_FILENO)
             service?.ready(status: node.readyLine)

@@ -1,5 +1,8 @@
 import ClientRuntime
+import CommandSupport
 import ConfigSources
+import Glibc
+import SystemCalls
 import Vocabulary
 
 /// The keys of a YAML file, or the properties in one of its values. It remembers which were read, to name the others.
@@ -22,11 +25,18 @@ final class FileSettings {
 
     /// Without a path, it has no keys.
     convenience init(yaml path: String?) throws {
-        let (entries, name) = (try path.map(YAMLReader.read) ?? [], path ?? "")
+        let name: String = path ?? ""
+        let entries: [YAMLNode.Entry] =
+            try path.map { path in
+                guard let bytes = readBytes(path, bytesMax: 1 << 20) else {
+                    throw SettingsProblem(place: path, message: "cannot read the file: \(describe(errno))")
+                }
+                return try YAMLReader.entries(in: bytes, path: path)
+            } ?? []
         self.init(
             path: name,
             items: entries.map {
-                Item(key: $0.key, value: $0.value, place: "\(name):\($0.line)", valueLine: $0.valueLine)
+                Item(key: $0.key, value: $0.value.text, place: "\(name):\($0.line)", valueLine: $0.value.line)
             })
     }
 

@@ -71,7 +71,7 @@ struct ACLAdd: ParsableCommand {
                 + " To match a prefix, leave out the '*' and pass --prefixed.")
     }
 
-    func run() throws {
+    func bindings() throws -> Set<ACLBinding> {
         var bindings: Set<ACLBinding> = []
         for access in try operations.accesses(to: resources.all) {
             for principal in principals.all {
@@ -85,6 +85,11 @@ struct ACLAdd: ParsableCommand {
                 }
             }
         }
+        return bindings
+    }
+
+    func run() throws {
+        let bindings: Set<ACLBinding> = try bindings()
         if dryRun {
             ACLText.show(bindings.sorted(), asJSON: json)
             return complain("dry run; nothing was changed")
@@ -150,7 +155,7 @@ struct ACLRemove: ParsableCommand {
     @Flag(help: "Remove prefixed ACLs instead of literal ones.") var prefixed: Bool = false
     @Flag(help: "Remove denials instead of ACLs that allow.") var deny: Bool = false
     @Flag(help: "Remove every ACL that matches the other options, including denials.") var all: Bool = false
-    @Flag(help: "Succeed if no ACL matches.") var ifExists: Bool = false
+    @Flag(help: "Do not warn if no ACL matches.") var ifExists: Bool = false
     @Flag(help: "Print the matching ACLs without removing them.") var dryRun: Bool = false
     @Flag(help: "Print one line of JSON per ACL.") var json: Bool = false
     @OptionGroup var connection: ConnectionOptions
@@ -194,8 +199,7 @@ struct ACLRemove: ParsableCommand {
         if outcome.changed.isEmpty, outcome.problems.isEmpty, !outcome.isAssumedDone {
             let message =
                 "no ACL matches; 'needletail acl list' shows whether --prefixed or --deny is needed"
-            if ifExists { return complain(message) }
-            throw Failure.failed(message)
+            return complain((ifExists ? "" : "warning: ") + message)
         }
         guard dryRun else { return try outcome.report("removed", asJSON: json) }
         ACLText.show(outcome.changed, asJSON: json)

@@ -26,6 +26,7 @@ struct Dev: ParsableCommand {
               needletail dev --brokers 3
               needletail dev --secure
               needletail dev --tiered
+              needletail dev --apply shop.yaml
             """)
 
     @Option(
@@ -71,6 +72,11 @@ struct Dev: ParsableCommand {
             valueName: "name=value"))
     var override: [String] = []
 
+    @Option(
+        help: ArgumentHelp("Apply this file before the ready line. Its users and ACLs apply only with --secure.", valueName: "file"),
+        completion: .file())
+    var apply: String?
+
     @OptionGroup var logging: LoggingOptions
 
     func validate() throws {
@@ -87,13 +93,14 @@ struct Dev: ParsableCommand {
 
     func run() throws {
         let directory = data ?? (brokers == 1 ? "needletail-data" : "needletail-data-\(brokers)") + (secure ? "-secure" : "")
+        let application: DevApplication? = try apply.map(DevApplication.init)
         try DevSecurity.check(directory, isSecure: secure)
         let override = try (tiered ? Self.tieringProperties(directory) : []) + override
         if brokers > 1 || secure {
             let cluster = DevCluster(
                 directory: directory, count: brokers, port: port, httpPort: httpPort, zookeeperPort: zookeeperPort, registryPort: registryPort,
                 overrides: override, isSecure: secure)
-            return try cluster.run(restarts: restart, upgradesData: upgradeData, logging)
+            return try cluster.run(restarts: restart, upgradesData: upgradeData, application, logging)
         }
         if let count = DevCluster.count(in: directory) {
             throw failure("\(directory) holds a cluster of \(count) brokers; start it with --brokers \(count)")
@@ -109,7 +116,7 @@ struct Dev: ParsableCommand {
         properties.setDefault(StorageProperties.allowVolatile.name, "true")
         // As in the configuration that Kafka comes with: nobody waits for more members to come.
         properties.setDefault("group.initial.rebalance.delay.ms", "0")
-        runBroker(properties, logging, formats: true, upgradesData: upgradeData, mayMove: true)
+        runBroker(properties, logging, formats: true, upgradesData: upgradeData, mayMove: true, application: application)
     }
 
     /// The store is beside the data directory, so that it survives for a restore.

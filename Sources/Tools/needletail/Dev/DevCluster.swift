@@ -46,11 +46,11 @@ struct DevCluster {
     private var ids: ClosedRange<Int> { 1...count }
 
     /// Prepares the directory, starts the brokers, and returns when all have ended.
-    func run(restarts: Bool, upgradesData: Bool, _ logging: LoggingOptions) throws {
+    func run(restarts: Bool, upgradesData: Bool, _ application: DevApplication?, _ logging: LoggingOptions) throws {
         let signals = StopSignals()
         nt_ignore_sigpipe()  // Whoever read the ready lines may be gone; the brokers go on.
         var instructions = try prepare()
-        var ready: Set<Int> = []
+        var (ready, application, hasFailed): (Set<Int>, DevApplication?, Bool) = ([], application, false)
         let supervisor = Supervisor(
             path: Self.program,
             programs: ids.map { id in
@@ -63,8 +63,14 @@ struct DevCluster {
             report: { event in
                 switch event {
                 case .output(let line, let index):
-                    writeLine(TerminalLine(relaying: line), to: STDOUT_FILENO)
                     if line.hasPrefix(Self.readyPrefix) { ready.insert(index) }
+                    let properties: String? = isSecure ? "\(directory)/security/client.properties" : nil
+                    if ready.count == count, application.take()?.apply(after: line, properties: properties) == false {
+                        hasFailed = true
+                        kill(getpid(), SIGTERM)
+                        return
+                    }
+                    writeLine(TerminalLine(relaying: line), to: STDOUT_FILENO)
                     guard ready.count == count else { return }
                     for line in instructions { writeLine(line, to: STDOUT_FILENO) }
                     instructions = []
@@ -75,7 +81,7 @@ struct DevCluster {
                 }
             })
         let code = supervisor.run(stops: signals.descriptor) { signals.take() }
-        if code != 0 { throw ExitCode(code) }
+        if code != 0 || hasFailed { throw ExitCode(hasFailed ? 1 : code) }
     }
 
     private static let readyPrefix = "needletail ready "

@@ -48,7 +48,7 @@ struct QuotaSet: ParsableCommand {
     @Flag(help: "Print the new values as JSON.") var json: Bool = false
     @OptionGroup var connection: ConnectionOptions
 
-    private var values: QuotaValues {
+    var values: QuotaValues {
         var values = QuotaValues()
         values.producerByteRate = producerByteRate.map { Double($0.bytes) }
         values.consumerByteRate = consumerByteRate.map { Double($0.bytes) }
@@ -150,7 +150,7 @@ struct QuotaRemove: ParsableCommand {
     @Flag(help: "Remove the request time quota.") var requestPercentage: Bool = false
     @Flag(help: "Remove the controller mutation quota.") var controllerMutationRate: Bool = false
     @Flag(help: "Remove the connection rate quota.") var connectionCreationRate: Bool = false
-    @Flag(help: "Succeed if no such quota is set.") var ifExists: Bool = false
+    @Flag(help: "Do not warn if no such quota is set.") var ifExists: Bool = false
     @OptionGroup var connection: ConnectionOptions
 
     func validate() throws { try clients.requireEntity() }
@@ -167,8 +167,9 @@ struct QuotaRemove: ParsableCommand {
         let keys = (named.isEmpty ? QuotaKey.allCases : named).filter { current?[$0] != nil }
         if keys.isEmpty {
             if ifExists { return }
-            throw Failure.failed(
-                "\(clients.entity) has no such quota; run 'needletail quota list' to list the quotas")
+            return complain(
+                "warning: \(clients.entity) has no such quota; run 'needletail quota list' to list the quotas"
+            )
         }
         try session.alter(clients.entity, keys, to: QuotaValues())
         for key in keys { print("\(clients.entity): removed \(key.rawValue)") }
@@ -176,5 +177,5 @@ struct QuotaRemove: ParsableCommand {
 }
 
 extension QuotaKey {
-    fileprivate var option: String { "--" + String(rawValue.map { $0 == "_" ? "-" : $0 }) }
+    var option: String { "--" + String(rawValue.map { $0 == "_" ? "-" : $0 }) }
 }

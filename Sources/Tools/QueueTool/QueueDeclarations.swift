@@ -1,0 +1,113 @@
+import Admin
+import ArgumentParser
+import Client
+package import CommandSupport
+import Configuration
+import Messages
+import Shares
+import Vocabulary
+
+/// The section `queues` of an application's file.
+package struct QueueDeclarations {
+    private static let options: [String] = [
+        "group", "attempts", "backoff", "task-timeout", "dead-letter-topic",
+    ]
+
+    private let queues: [(entry: Declaration, command: QueueCreate, configs: [ConfigPair])]
+
+    package init(_ file: Declaration) throws {
+        var groups: Set<[ExactText]> = []
+        queues = try file.items("queues", keys: ["topic"] + Self.options + ["order-by-key", "config"]).map {
+            entry in
+            let order: [String] =
+                try entry.flag("order-by-key").map { [$0 ? "--order-by-key" : "--no-order-by-key"] } ?? []
+            let command: QueueCreate = try entry.parse(
+                as: QueueCreate.self, options: Self.options, last: order + ["--", entry.required("topic")])
+            guard groups.insert([(command.group ?? command.topic).exact, command.topic.exact]).inserted else {
+                throw entry.problem("this queue is listed twice")
+            }
+            let configs: [ConfigPair] = try entry.configs()
+            if let twice = configs.first(where: { command.chosenSettings[$0.name] != nil }) {
+                throw entry.problem("another key of this entry already sets \(twice.name)")
+            }
+            return (entry, command, configs)
+        }
+    }
+
+    /// What their topics get at their creation, unless the file says otherwise.
+    package var topicDefaults: [String: [(String, String)]] {
+        queues.reduce(into: [:]) { $0[$1.command.topic] = QueueCreate.topicConfigs }
+    }
+
+    package func plan(_ plan: inout Plan, _ connection: ConnectionOptions) throws {
+        if queues.isEmpty { return }
+        let session: QueueSession = try QueueSession(connection)
+        let view: ClusterView = try session.session.refresh(topics: queues.map(\.command.topic))
+        for (entry, parsed, configs) in queues {
+            var command: QueueCreate = parsed
+            command.connection = connection
+            let group: String = command.group ?? command.topic
+            guard let current = try QueueSettings(of: group, session) else {
+                plan.refuse(
+                    entry, "cannot read the settings of group \(group) (needs describe-configs on it)")
+                continue
+            }
+            let wanted: [ConfigPair] =
+                command.chosenSettings.sorted(by: <).compactMap { ConfigPair(argument: "\($0)=\($1)") }
+                + configs
+            let changes: [(name: String, value: String)] = wanted.filter {
+                !$0.matches(current[$0.name]) || !current.isChosen($0.name)
+            }.map { ($0.name, $0.value) }
+            let exists: Bool =
+                try !view.partitions(of: command.topic).isEmpty
+                && (!current.startsAtOldest
+                    || session.partitions(of: group).contains { $0.place.topic == command.topic })
+            if try !exists && session.isOtherGroup(group) {
+                plan.refuse(entry, WorkerSetup.otherGroupProblem(group))
+            } else if !changes.isEmpty, let problem = try session.set(changes, for: group, validateOnly: true)
+            {
+                plan.refuse(entry, "group \(group): \(problem)")
+            }
+            let letters: String? = command.deadLetterTopic.flatMap {
+                $0 == current[QueueProperties.deadLetterTopic.name] ? nil : $0
+            }
+            let lines: [String] =
+                exists
+                ? changes.map { "queue \(group): \($0) from \(current[$0] ?? "unset") to \($1)" }
+                    + (letters.map { ["queue \(group): dead-letter topic \($0)"] } ?? [])
+                : ["create queue \(group) on topic \(command.topic)"]
+            plan.add(lines) {
+                if !changes.isEmpty, let problem = try session.set(changes, for: group) {
+                    throw entry.problem(problem)
+                }
+                if !exists || letters != nil { _ = try command.create(session) }
+            }
+        }
+    }
+
+    package static func export(_ connection: ConnectionOptions) throws -> [YAMLNode] {
+        let session: QueueSession = try QueueSession(connection)
+        return try session.names().flatMap { group in
+            let own: [DescribeConfigsResponse.DescribeConfigsResourceResult] = try session.session.configs(
+                AdminRequests.groupResource, group
+            ).filter { $0.configSource == ConfigSource.group.rawValue }.sorted { $0.name < $1.name }
+            let letters: String = QueueProperties.deadLetterTopic.name
+            return try Set(session.partitions(of: group).map(\.place.topic)).sorted().map { topic in
+                YAMLNode(entries: [
+                    ("topic", YAMLNode(topic)), ("group", YAMLNode(group)),
+                    (
+                        "dead-letter-topic",
+                        own.first { $0.name == letters && $0.value != "" }?.value.map { YAMLNode($0) }
+                    ),
+                    (
+                        "config",
+                        YAMLNode(
+                            entries: own.filter { $0.name != letters }.map {
+                                ($0.name, $0.value.map { YAMLNode($0) })
+                            })
+                    ),
+                ])
+            }
+        }
+    }
+}

@@ -1,0 +1,153 @@
+"""`apply`, `export` and `dev --apply`."""
+
+import contextlib
+import json
+import re
+import subprocess
+
+import pytest
+
+from Support.broker import ROOT, binary
+from Support.clients.commands import Commands, run
+
+EXAMPLE = re.search(r"```yaml\n(.*?)```", (ROOT / "docs/use/apply.md").read_text(), re.DOTALL)[1]
+ORDER = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}]}
+OPEN_AUTHORIZER = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": "User:ANONYMOUS",
+    "schema.registry.listener": "127.0.0.1:0",
+}
+
+
+@pytest.fixture
+def example(tmp_path, monkeypatch):
+    monkeypatch.setenv("SHOP_PASSWORD", "a secret")
+    (tmp_path / "order.avsc").write_text(json.dumps(ORDER))
+    (tmp_path / "shop.yaml").write_text(EXAMPLE)
+    return tmp_path / "shop.yaml"
+
+
+@pytest.fixture
+def cli(make_broker):
+    return Commands(make_broker(**OPEN_AUTHORIZER).bootstrap)
+
+
+def test_the_manuals_file_is_applied_once_and_drift_is_reported(cli, example):
+    empty = cli("export").stdout
+    planned = cli("apply", example, "--dry-run", code=2).stdout
+    assert cli("export").stdout == empty
+    assert cli("apply", example).stdout == planned
+    assert [len(topic["partitions"]) for topic in cli.objects("topic", "describe", "orders")] == [6]
+    assert "mailers" in cli("queue", "list").stdout and "shop" in cli("user", "list").stdout
+    assert len(cli.objects("acl", "list")) == 6 and "10000000" in cli("quota", "list", "--json").stdout
+    assert cli.objects("schema", "config", "orders-value")[0]["compatibility"] == "FULL"
+    assert cli("apply", example, "--dry-run").stdout == cli("apply", example).stdout == ""
+    cli("topic", "alter", "orders", "-c", "retention.ms=1d")
+    cli("config", "set", "--group", "mailers", "share.delivery.count.limit=3")
+    assert cli("apply", example).stdout.splitlines() == [
+        "topic orders: retention.ms from 86400000 to 2592000000",
+        "queue mailers: share.delivery.count.limit from 3 to 10",
+    ]
+
+
+def test_an_export_matches_its_cluster_and_builds_another(cli, make_broker, example, monkeypatch):
+    cli("apply", example)
+    cli("acl", "add", "--user", "null", "--group", "a: \u00e9\x1b\n#", "--prefixed", "--operation", "read", "--deny")
+    cli("quota", "set", "--default-client-id", "--request-percentage", "12.5")
+    cli("schema", "register", "z", "-", "-f", "protobuf", stdin='syntax = "proto3"; message Z { string a = 1; }')
+    text = 'syntax = "proto3"; import "z.proto"; message A { Z z = 1; }'
+    cli("schema", "register", "a", "-", "-f", "protobuf", "--reference", "z.proto=z:1", stdin=text)
+    exported = cli("export").stdout
+    assert "a secret" not in exported and exported.isascii() and "\x1b" not in exported
+    cli("apply", "-", "--dry-run", stdin=exported)
+    other = Commands(make_broker(**OPEN_AUTHORIZER).bootstrap)
+    assert "needs a password" in other("apply", "-", stdin=exported, code=1).stderr
+    monkeypatch.setenv("PASSWORD_shop", "another")
+    other("apply", "-", stdin=exported)
+    assert other("export").stdout == exported
+
+
+@pytest.mark.parametrize(
+    ("change", "cause", "can_confirm"),
+    [
+        ("topics: [{name: new}, {name: orders, config: {retention.ms: 1h}}]", "delete records", True),
+        ("topics: [{name: new}, {name: orders, config: {cleanup.policy: [compact, delete]}}]", "delete records", True),
+        ("topics: [{name: new}, {name: orders, partitions: 2}]", "cannot fall", False),
+        ("topics: [{name: new}, {name: orders, config: {retention: 1}}]", "retention", False),
+        ("topics: [{name: new}, {name: wide, replication-factor: 2}]", "wide", False),
+        ("topics: [{name: new}]\nqueues: [{topic: emails, attempts: 100000}]", "share.delivery.count.limit", False),
+        (
+            "topics: [{name: new}]\nschemas: [{subject: orders-value, format: avro, schema: '\"int\"'}]",
+            "incompat",
+            False,
+        ),
+        ("topics: [{name: new}]\nschemas: [{subject: other, format: avro, schema: '{'}]", "other", False),
+    ],
+)
+def test_a_refused_entry_changes_nothing(cli, example, change, cause, can_confirm):
+    cli("apply", example)
+    before = cli("export").stdout
+    assert cause in cli("apply", "-", stdin=change, code=1).stderr
+    assert cli("export").stdout == before
+    cli("apply", "-", "--yes", stdin=change, code=0 if can_confirm else 1)
+    cli("apply", "-", "--dry-run", stdin=change, code=0 if can_confirm else 1)
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("topic:\n  - name: a", "-:1: unknown key 'topic'"),
+        ("topics:\n  - name: a\n    partition: 3", "-:3: unknown key 'partition'"),
+        ("topics:\n  - name: a\n  - name: a", "-:3: topic a is listed twice"),
+        ("topics:\n  - name: a\ntopics: []", "-:3: 'topics' is given twice"),
+        ("topics:\n  - name: a\n    partitions: many", "-:2: The value 'many'"),
+        ("topics:\n  - name: a\n   partitions: 1", "-:3: invalid YAML"),
+        ("users:\n  - {name: a, password: hunter2}", "passwords stay out of the file"),
+        ("acls:\n  - {user: a, topic: t, host: [], producer: true}", "-:2: host needs a value"),
+        ("acls:\n  - {user: a, topic: t, operation: read, deny: yes}", "deny must be true or false"),
+        ("a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(60)), "aliases expanded"),
+    ],
+)
+def test_a_mistake_is_named_before_any_connection(text, message):
+    errors = run("apply", "-", "-b", "127.0.0.1:1", stdin=text, code=1).stderr
+    assert message in errors and "hunter2" not in errors
+
+
+def test_entries_can_share_values(cli):
+    cli("apply", "-", stdin="topics:\n  - &first {name: a, partitions: 3}\n  - {<<: *first, name: b}")
+    assert [len(topic["partitions"]) for topic in cli.objects("topic", "describe")] == [3, 3]
+
+
+@pytest.mark.parametrize(("options", "count"), [([], 1), (["--brokers", "3"], 3), (["--secure"], 1)])
+def test_a_development_broker_is_ready_when_the_file_is_applied(tmp_path, example, options, count):
+    command = [binary(), "dev", "--port", "0", "--data", tmp_path / "data", "--apply", example, *options]
+    with contextlib.ExitStack() as stack:
+        process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
+        stack.callback(process.terminate)
+        address = re.search(r"kafka=(\S+)", [process.stdout.readline() for _ in range(count)][-1])[1]
+        login = ["--command-config", tmp_path / "data/security/client.properties"]
+        only = [f"--only={name}" for name in ("topics", "queues", "schemas", "quotas")]
+        run("apply", example, "--dry-run", "-b", address, *(login if "--secure" in options else only))
+
+
+@pytest.mark.parametrize("options", [[], ["--brokers", "2"]])
+def test_it_stops_if_the_file_is_refused(tmp_path, example, options):
+    example.write_text("topics: [{name: a, config: {retention: 1}}]")
+    done = run("dev", "--port", 0, "--data", tmp_path / "data", "--apply", example, *options, code=1)
+    assert done.stdout.count("ready") == len(options) // 2 and "nothing was changed" in done.stderr
+
+
+def test_other_commands_succeed_if_the_wanted_state_is_there(cli):
+    for _ in range(2):
+        cli("topic", "create", "t", "-p", 2, "-c", "retention.ms=1d")
+        cli("topic", "alter", "t", "-p", 2)
+    assert "does not match --partitions 3" in cli("topic", "create", "t", "-p", 3, code=1).stderr
+    for command in (
+        "topic delete absent",
+        "topic reassign t --cancel",
+        "group delete absent",
+        "user delete absent",
+        "quota remove --user absent",
+        "acl remove --user absent --topic t --operation read",
+    ):
+        assert "warning: " in cli(*command.split()).stderr
