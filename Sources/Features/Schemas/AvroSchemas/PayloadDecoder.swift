@@ -55,15 +55,16 @@ struct PayloadDecoder {
             recordDepth += 1
             defer { recordDepth -= 1 }
             output.append(UInt8(ascii: "{"))
-            for (position, field) in graph[type].fields.enumerated() {
+            let fields: [AvroField] = graph[type].fields
+            for position in fields.indices {
                 if position > 0 { output.append(UInt8(ascii: ",")) }
-                try member(field.name, field.type)
+                try member(fields[position].name, fields[position].type)
             }
             output.append(UInt8(ascii: "}"))
         case .union:
-            let branches = graph[type].children
-            let branch = branches[try reader.branch(of: branches.count)]
-            if graph[branch].kind == .null { return try value(branch) }
+            let position: Int = try reader.branch(of: graph[type].children.count)
+            let branch: Int = graph[type].children[position]
+            if graph[branch].kind == .null { return output.append(text: "null") }
             output.append(UInt8(ascii: "{"))
             try member(graph[branch].name.full, branch)
             output.append(UInt8(ascii: "}"))

@@ -13,7 +13,7 @@ struct PeerClientTests {
 
     /// The other broker, and the time.
     final class World {
-        var peers = Peers(clientID: "broker-1", chance: SeededGenerator(seed: 1), now: Instant(nanoseconds: 0))
+        var peers = Peers(clientID: "broker-1", clusterID: "cluster", chance: SeededGenerator(seed: 1), now: Instant(nanoseconds: 0))
         var now = Instant(nanoseconds: 0)
         var dials: [UInt64] = []
         var failures: [String] = []
