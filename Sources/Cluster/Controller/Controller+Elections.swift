@@ -40,12 +40,12 @@ extension Controller {
         }
     }
 
-    /// Settles what the two configurations that rule elections may have changed: partitions without a leader, and
-    /// leaders that are eligible by an ISR that was too small and no longer is.
+    /// Settles what the two configurations that rule elections may have changed: partitions without a leader,
+    /// leaders that are eligible by an ISR that was too small and no longer is, and moves that wait for the minimum.
     func settlePartitions(onlyTopic name: String?, in draft: inout Draft) {
         let only = name.flatMap { draft.image.topicIDs[$0] }
         settlePartitions(of: only.map { [$0] } ?? draft.image.partitions.topicIDs, in: &draft) { state in
-            state.leader == .none || !state.eligibleLeaders.isEmpty
+            state.leader == .none || !state.eligibleLeaders.isEmpty || state.hasCopiedMove
         } isr: { state, _ in
             state.isr
         }

@@ -54,10 +54,12 @@ extension Controller {
                     "Unable to revert partition assignment for \(move.topic):\(move.partition) because it would require an unclean "
                         + "leader election.")
             }
-            // A new replica that is in sync may lead, or count towards the minimum ISR. It leaves as at the end of a move.
-            if state.adding.contains(where: state.isr.contains), !next.isr.isEmpty {
+            // A new replica with all committed records may lead, or be needed as a copy. It leaves as at the end of a move.
+            let kept: [BrokerID] = state.adding.filter { state.isr.contains($0) || state.eligibleLeaders.contains($0) }
+            if !kept.isEmpty, !next.isr.isEmpty {
                 let original: [BrokerID] = next.replicas
                 next = state
+                next.moveBack(keeping: kept)
                 next.move(to: original) { _ in ReplicaDirectory.unassigned }
             }
         }
@@ -168,23 +170,22 @@ extension PartitionState {
     }
 
     /// As it was before.
-    mutating func moveBack() {
+    mutating func moveBack(keeping kept: [BrokerID] = []) {
         let new = adding
-        keep { !new.contains($0) }
-        (adding, removing) = ([], [])
+        keep { !new.contains($0) || kept.contains($0) }
+        (adding, removing) = (kept, [])
     }
 
     /// Once the new replicas are in sync, the old ones go, unless the committed records would then have too few copies.
-    /// - Parameter complete: the replicas that have had all committed records until now.
-    mutating func finishMove(inSyncMin: Int, complete: @autoclosure () -> [BrokerID]) {
-        guard isMoving, adding.allSatisfy({ removing.contains($0) || isr.contains($0) }) else { return }
-        let staying = replicas.filter { !removing.contains($0) }
-        let required: Int =
-            // Lowering the replication factor must not delete in-sync replicas in favour of lagging ones.
-            adding.count < removing.count
-            ? staying.count
-            : complete().contains(where: removing.contains) ? Redundancy.requiredInSync(inSyncMin, of: staying.count) : 1
-        guard staying.count(where: isr.contains) >= required else { return }
+    /// - Parameter former: the ISR until now.
+    mutating func finishMove(inSyncMin: Int, former: [BrokerID]) {
+        guard hasCopiedMove, case let staying = targetReplicas, isr.contains(where: staying.contains) else { return }
+        // Lowering the replication factor must not delete in-sync replicas in favour of lagging ones.
+        if adding.count < removing.count, !staying.allSatisfy(isr.contains) { return }
+        // An eligible replica has all committed records too, even while it is down.
+        let complete: [BrokerID] = isr + eligibleLeaders
+        let isShort: Bool = staying.count(where: complete.contains) < Redundancy.requiredInSync(inSyncMin, of: staying.count)
+        if isShort, (complete + former).contains(where: removing.contains) { return }
         keep(staying.contains)
         (adding, removing) = ([], [])
     }

@@ -15,7 +15,7 @@ extension PartitionState {
         var moved = self
         moved.isr = replicas.filter(target.contains)
         let inSync: [BrokerID] = moved.isr
-        moved.finishMove(inSyncMin: rules.inSyncMin, complete: isr + inSync + eligibleLeaders)
+        moved.finishMove(inSyncMin: rules.inSyncMin, former: isr)
         // A reassignment that removes a working leader ends with its handover.
         if rules.handsOver, canContinue(in: inSync, rules), !moved.replicas.contains(leader) {
             return elected(isr: inSync, rules).planned(leavingFor: moved.isr, rules)

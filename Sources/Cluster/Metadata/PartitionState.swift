@@ -80,6 +80,9 @@ package struct PartitionState: Hashable, Sendable {
     /// Some replica that the reassignment adds has been in the ISR, so that `inSyncLimit` exceeds the others' number.
     package var hasFilledCopy: Bool { !adding.isEmpty && inSyncLimit ?? 0 > replicas.count - adding.count }
 
+    /// A move has nothing more to copy. It may still wait for a handover, or for replicas that stay.
+    package var hasCopiedMove: Bool { isMoving && adding.allSatisfy { removing.contains($0) || isr.contains($0) } }
+
     /// Whether a damaged replica cannot count on this one.
     package func isUnfilled(_ id: BrokerID) -> Bool { mayBePartialCopy(id) && !hasFilledCopy }
 

@@ -65,7 +65,7 @@ struct ReassignmentTests {
     func `a replica stays while the committed records have too few copies without it`(isCancelled: Bool) throws {
         var cluster = try cluster([1, 2, 3])
         #expect(try cluster.set(.topic("a"), "min.insync.replicas", "2") == nil)
-        try sync(&cluster, [1])
+        try sync(&cluster, [1, 2])
         #expect(try move(&cluster, to: [4, 2, 3]) == nil)
         try sync(&cluster, [1, 4])
         if isCancelled { #expect(try move(&cluster, to: nil) == nil) }
@@ -73,6 +73,31 @@ struct ReassignmentTests {
         try sync(&cluster, [1, 2, 4])
         let state = try cluster.partition("a")
         #expect(!state.isMoving && state.isr.sorted() == (isCancelled ? [1, 2] : [2, 4]))
+    }
+
+    @Test func `a cancellation keeps an eligible new replica, but no empty one, until the minimum is lowered`() throws {
+        var cluster = try Cluster.of(5)
+        try cluster.create(NewTopic(name: "a", assignments: [(0, [1, 2, 3])]))
+        #expect(try cluster.set(.topic("a"), "min.insync.replicas", "2") == nil)
+        try sync(&cluster, [1])
+        #expect(try move(&cluster, to: [1, 4, 5]) == nil)
+        try sync(&cluster, [1, 4])
+        try sync(&cluster, [1])
+        #expect(try move(&cluster, to: nil) == nil)
+        #expect(try cluster.partition("a").replicas == [1, 2, 3, 4])
+        try sync(&cluster, [1, 4])
+        #expect(try cluster.set(.topic("a"), "min.insync.replicas", "1") == nil)
+        #expect(try cluster.partition("a").replicas == [1, 2, 3])
+    }
+
+    @Test func `a dead replica is replaced while another one is dead too`() throws {
+        var cluster = try cluster([1, 2, 3])
+        #expect(try cluster.set(.topic("a"), "min.insync.replicas", "3") == nil)
+        try sync(&cluster, [1])
+        #expect(try move(&cluster, to: [1, 2, 4]) == nil)
+        try sync(&cluster, [1, 4])
+        let state = try cluster.partition("a")
+        #expect((state.replicas, state.eligibleLeaders) == ([1, 2, 4], [2]))
     }
 
     @Test func `a move is taken back`() throws {

@@ -14,7 +14,7 @@ package struct MoveExecutor {
         case superseded
         /// It cannot finish, or is no longer needed.
         case hopeless
-        /// The partition has no leader to copy from.
+        /// The partition has no leader to copy from, or waits for replicas that stay.
         case stalled
     }
 
@@ -102,8 +102,8 @@ package struct MoveExecutor {
     ) -> BalancerStep? {
         var step = BalancerStep(state)
         step.state.moves = []
-        // These must not keep the repairs of other partitions from starting.
-        var stalledAutomatic = 0
+        // These must not keep other partitions from moving.
+        var stalled: [BalanceTask: Int] = [:]
         for move in state.moves {
             switch outcome(move) {
             case .copying: step.state.moves.append(move)
@@ -111,7 +111,7 @@ package struct MoveExecutor {
             case .hopeless: step.reverted.append(move)
             case .stalled:
                 step.state.moves.append(move)
-                if move.task == .automatic { stalledAutomatic += 1 }
+                stalled[move.task, default: 0] += 1
             case .superseded: break
             }
         }
@@ -128,8 +128,7 @@ package struct MoveExecutor {
             } else if intents[index].task == .automatic {
                 queue = Queue(moves: [], unmet: [], isFinal: true)
             }
-            let stalled = intents[index].task == .automatic ? stalledAutomatic : 0
-            advance(&intents[index], queue, stalled: stalled, in: &step)
+            advance(&intents[index], queue, stalled: stalled[intents[index].task] ?? 0, in: &step)
         }
         step.state.intents = intents
         return step == BalancerStep(state) ? nil : step
@@ -158,7 +157,9 @@ package struct MoveExecutor {
                 "the planned moves were repeatedly refused or undone; run 'needletail cluster status'"
             ]
         } else {
-            let free = BalancerState.movesMax - step.state.moves.count - step.started.count
+            var free = BalancerState.movesMax - step.state.moves.count - step.started.count
+            // A command's stalled moves leave room for repairs.
+            if task != .automatic { free = min(free, Self.parallelMax - active.count) }
             step.started += queue.moves.prefix(
                 max(0, min(free, min(Int(intent.parallel), Self.parallelMax) - (active.count - stalled))))
         }

@@ -126,7 +126,8 @@ final class Balancer: LoopService {
             if partition.leader == .none { return .stalled }
             let isPointless =
                 policy.isHopeless(move, partition) || loop.image.isNeedlessRepair(move, partition)
-            return isPointless ? .hopeless : .copying
+            return isPointless
+                ? .hopeless : partition.hasCopiedMove && partition.nextLeader == .none ? .stalled : .copying
         }
         return move.copyingLocally.contains { loop.image.brokers[$0]?.isActive == true }
             ? .copying : .finished

@@ -4,9 +4,10 @@ import CommandSupport
 import Messages
 import Vocabulary
 
-/// Explains why a command keeps waiting: a partition without a leader cannot be copied.
+/// Explains why a command keeps waiting: a partition has no leader to copy from, or needs replicas that are down.
 struct StalledMoveWarning {
     private var reported: Set<TopicPartition> = []
+    private var held: Set<TopicPartition> = []
     private var absent: Set<Int32> = []
     private var nextCheck = now()
 
@@ -22,6 +23,22 @@ struct StalledMoveWarning {
             complain(
                 "warning: replicas cannot move to broker \(id), which is not running. Start it, or choose others with 'needletail topic reassign'."
             )
+        }
+        let waiting: [TopicPartition] = reassignments.topics.flatMap { topic in
+            topic.partitions.compactMap { move in
+                let place: TopicPartition = TopicPartition(topic: topic.name, partition: move.partitionIndex)
+                let staying: [Int32] = move.replicas.filter { !move.removingReplicas.contains($0) }
+                let isCopied: Bool = move.addingReplicas.allSatisfy {
+                    !staying.contains($0) || view[place]?.isr.contains($0) == true
+                }
+                return isCopied && staying.contains { view.brokers[BrokerID($0)] == nil }
+                    && held.insert(place).inserted ? place : nil
+            }
+        }
+        if !waiting.isEmpty {
+            complain(
+                "warning: the old replicas of \(abbreviated(waiting)) stay until enough of the others are in sync. "
+                    + "Start or drain the brokers that are down, or lower min.insync.replicas.")
         }
         let moving = reassignments.topics.flatMap { topic in
             topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.partitionIndex) }

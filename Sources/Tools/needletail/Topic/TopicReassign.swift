@@ -83,7 +83,13 @@ struct TopicReassign: ParsableCommand {
         }
         try submit(plan, session)
         for topic in wait ? topics : [] { try waitUntilDone(session, plan.filter { $0.topic == topic }) }
-        if cancel { return print("\(name!): reassignment cancelled") }
+        if cancel {
+            var stalls: StalledMoveWarning = StalledMoveWarning()
+            var request: ListPartitionReassignmentsRequest = ListPartitionReassignmentsRequest()
+            request.topics = [.init(name: name!, partitionIndexes: plan.map(\.partition))]
+            try stalls.check(session.call(request), session)
+            return print("\(name!): reassignment cancelled")
+        }
         for topic in topics {
             let partitions = count(plan.count { $0.topic == topic }, "partition")
             print("\(topic): \(partitions) \(wait ? "moved" : "moving")\(replicas.map { " to \($0)" } ?? "")")
