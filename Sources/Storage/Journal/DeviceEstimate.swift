@@ -118,7 +118,7 @@ package struct DeviceEstimate: Sendable {
             countedLatencyMs = Self.following(
                 countedLatencyMs, writeMs, mayRise: !isQueued && Double(totalMs) < elapsedMs)
         }
-        add(new)
+        add(new, isProven: now < proofExpiry)
         if isQueueing { lowerLimits(at: now) }
         // Rounds keep the operations below the estimate, so nothing else would correct one that is too low.
         if isQueueing, roundMs > 0, !isShortOfBandwidth {
@@ -145,14 +145,17 @@ package struct DeviceEstimate: Sendable {
         return mayRise ? old + (min(new, 2 * old) - old) / 32 : old
     }
 
-    private mutating func add(_ new: Rates) {
+    private mutating func add(_ new: Rates, isProven: Bool) {
         let old: Rates = exchange(&lastRates, with: new)
         rates = Rates(bytes: (old.bytes + new.bytes) / 2, operations: (old.operations + new.operations) / 2)
         recent = recent.suffix(Self.peakSamples) + [new]
         peakBytes = zip(recent, recent.dropFirst()).map { ($0.bytes + $1.bytes) / 2 }.max() ?? 0
         let sustained: ArraySlice<Rates> = recent.suffix(Self.sustainedSamples)
         limits.bytes = max(limits.bytes, sustained.map(\.bytes).min() ?? 0)
-        limits.operations = max(limits.operations, sustained.map(\.operations).min() ?? 0)
+        // Rounds begin after two queued samples, and the limit would then stay hidden.
+        let operations: Double? = sustained.suffix(isProven ? Self.sustainedSamples : 2).map(\.operations)
+            .min()
+        limits.operations = max(limits.operations, operations ?? 0)
     }
 
     private mutating func lowerLimits(at now: Instant) {
