@@ -40,8 +40,8 @@ package final class SocketDriver<Machine: ClientMachine> {
     private var events: [PollEvent] = []
     /// When a connection that is still opening goes on to its host's next address, as if IPv6 drops packets.
     private var attemptEnds: [UInt64: Instant] = [:]
-    /// Addresses that have taken longer than that. They are tried last, and without that limit.
-    private var slowAddresses: Set<String> = []
+    /// How often in a row each address has taken longer than that. It is then tried later, and for longer.
+    private var slowCounts: [String: Int] = [:]
 
     package init(_ machines: [Machine], tls: TLSContext?, poller: any Poller) {
         (self.machines, self.tls, self.poller) = (machines, tls, poller)
@@ -108,6 +108,7 @@ package final class SocketDriver<Machine: ClientMachine> {
             drop(key)
             return connect(place, socket.untriedAddresses, endpoint)
         }
+        slowCounts[socket.host] = nil
         if case .failed(let reason) = socket.continueHandshake() { return lost(key, reason) }
         dirty.append(key)
         guard socket.isOpen else { return }
@@ -118,7 +119,7 @@ package final class SocketDriver<Machine: ClientMachine> {
     private func endAttempt(_ key: UInt64) {
         attemptEnds[key] = nil
         guard let (socket, place) = sockets[key], !socket.isConnected, let endpoint = endpoints[place] else { return }
-        slowAddresses.insert(socket.host)
+        slowCounts[socket.host, default: 0] += 1
         drop(key)
         connect(place, socket.untriedAddresses + [socket.host], endpoint)
     }
@@ -203,7 +204,7 @@ package final class SocketDriver<Machine: ClientMachine> {
     }
 
     private func connect(_ place: Place, _ addresses: [String], _ endpoint: Endpoint) {
-        let addresses: [String] = addresses.filter { !slowAddresses.contains($0) } + addresses.filter(slowAddresses.contains)
+        let addresses: [String] = addresses.sorted { slowCounts[$0, default: 0] < slowCounts[$1, default: 0] }
         do throws(SystemError) {
             let socket = try Socket(host: addresses[0], port: endpoint.port)
             socket.untriedAddresses = Array(addresses.dropFirst())
@@ -212,7 +213,7 @@ package final class SocketDriver<Machine: ClientMachine> {
             lastKey += 1
             sockets[lastKey] = (socket, place)
             keys[place] = lastKey
-            if addresses.count > 1, !slowAddresses.contains(addresses[0]) { attemptEnds[lastKey] = now().adding(milliseconds: 500) }
+            if addresses.count > 1 { attemptEnds[lastKey] = now().adding(milliseconds: 500 << min(4, slowCounts[addresses[0]] ?? 0)) }
             _ = poller.add(socket.fd, key: lastKey, writes: true)
         } catch {
             if addresses.count > 1 { return connect(place, Array(addresses.dropFirst()), endpoint) }
