@@ -77,7 +77,7 @@ struct ForwardedOrderTests {
         cluster.advance(milliseconds: 30_001)
         #expect(cluster.harnesses[0].loops[0].loop.counters.forwardingErrors == 1)
         cluster.isCut = false
-        cluster.settle()
+        cluster.finishProbes()
         #expect(cluster.connectionsBetween == 0)
     }
 

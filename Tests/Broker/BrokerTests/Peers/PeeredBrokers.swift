@@ -125,6 +125,9 @@ final class PeeredBrokers {
         }
     }
 
+    /// Brokers probe each other after a start or a failure, for a few seconds.
+    func finishProbes() { for _ in 0..<16 { advance(milliseconds: 500) } }
+
     private func carryOut(_ dial: Dial, of index: Int) {
         dialCount += 1
         let harness = harnesses[index]

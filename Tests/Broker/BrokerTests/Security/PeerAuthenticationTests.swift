@@ -33,14 +33,15 @@ struct PeerAuthenticationTests {
     @Test func `a forwarding connection renews its session instead of reconnecting`() throws {
         let cluster = cluster { _ in .plain(sessionMs: 1000) }
         let topic = try cluster.addTopic("t")
-        let peer = cluster.connect(to: 0)
+        cluster.finishProbes()
+        let (peer, probeCount) = (cluster.connect(to: 0), cluster.dialCount)
         for _ in 0..<4 {
             try cluster.harnesses[0].logIn("alice", from: peer)
             #expect(try produce(to: topic, in: cluster, from: peer) == 0)
             cluster.advance(milliseconds: 900)
         }
         #expect(cluster.logEnd(topic, 1) == 4)
-        #expect(cluster.dialCount == 1)
+        #expect(cluster.dialCount == probeCount + 1)
     }
 
     @Test func `a broker with a wrong password is refused, and both ends say why`() throws {
@@ -54,7 +55,7 @@ struct PeerAuthenticationTests {
         try cluster.harnesses[0].logIn("alice", from: peer)
         #expect(try produce(to: topic, in: cluster, from: peer) == ErrorCode.notLeaderOrFollower.rawValue)
         #expect(cluster.logEnd(topic, 1) == 0)
-        #expect(cluster.harnesses[1].auditFields("user") == ["broker"])
+        #expect(Set(cluster.harnesses[1].auditFields("user")) == ["broker"])
         #expect("\(cluster.harnesses[0].lines)".contains("PLAIN authentication failed"))
     }
 
