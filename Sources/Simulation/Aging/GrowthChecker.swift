@@ -37,7 +37,8 @@ struct GrowthChecker {
             let (earlier, later) = (
                 values.dropLast(count).suffix(count).reduce(0, +), values.suffix(count).reduce(0, +)
             )
-            guard later > earlier + earlier / 6 else { continue }
+            // Reads rise by a step when a quiet compacted log first gets an index entry, which each lookup then reads.
+            guard later > earlier + earlier / (name == "reads" ? 3 : 6) else { continue }
             cluster.world.fail(
                 "state and daily work level off", "\(name): \(earlier / count), then \(later / count)")
         }

@@ -63,9 +63,16 @@ final class ShareWorkload {
         checkers.filter(\.log.spec.isRetained).map { [world, consumers] checker in
             let members: [ShareConsumer] = consumers.filter { $0.group == checker.group }
             let own: [KafkaClient] = clients.filter { client in members.contains { $0 === client.driver } }
+            // The first delivery after an acceptance counts too. Otherwise the wait for an open transaction, and a round of
+            // acknowledgements that a leader change voids, would add up to one stall.
+            var last: (accepts: Int64, deliveries: Int64) = (0, .max)
             return MeasuredClient(.queue, checker.name, own) {
-                members.contains(where: \.mustStop)
-                    ? -world.now.nanoseconds : Int64(checker.coverage[.accept])
+                let (accepts, deliveries) = (
+                    Int64(checker.coverage[.accept]), Int64(checker.coverage[.delivery])
+                )
+                if accepts != last.accepts { last = (accepts, deliveries) }
+                return members.contains(where: \.mustStop)
+                    ? -world.now.nanoseconds : 2 * accepts + (deliveries > last.deliveries ? 1 : 0)
             }
         }
     }
