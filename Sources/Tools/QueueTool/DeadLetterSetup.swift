@@ -19,6 +19,12 @@ struct DeadLetterSetup {
         [(QueueProperties.deadLetterTopic.name, topic), (QueueProperties.copiesDeadRecords.name, "true")]
     }
 
+    /// A dead task must stay recoverable, so no retention deletes it.
+    static let topicConfigs: [(name: String, value: String)] = [
+        (TopicProperties.acceptsDeadLetters.name, "true"), ("cleanup.policy", "delete"),
+        ("retention.ms", "-1"), ("retention.bytes", "-1"),
+    ]
+
     /// Keeps an existing topic if it can take the letters.
     /// - Parameter source: the queue's topic, whose tiering the letters get, and at least its replicas.
     /// - Returns: the reason why the group cannot use the topic.
@@ -27,10 +33,7 @@ struct DeadLetterSetup {
         let partitions = try queues.session.refresh(topics: [source]).topics[source]?
             .partitions
         let factor = partitions?.map(\.replicas.count).min().map { Int16(clamping: $0) } ?? -1
-        // A dead task must stay recoverable, so no retention deletes it.
-        var configs: [(name: String, value: String)] =
-            [(TopicProperties.acceptsDeadLetters.name, "true"), ("cleanup.policy", "delete")]
-            + ["retention.ms", "retention.bytes"].map { ($0, "-1") }
+        var configs: [(name: String, value: String)] = Self.topicConfigs
         let tiering = "remote.storage.enable"
         if partitions?.isEmpty == false, let value = try queues.topicSetting(tiering, of: source) {
             configs.append((tiering, value))

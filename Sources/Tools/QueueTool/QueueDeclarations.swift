@@ -17,6 +17,7 @@ package struct QueueDeclarations {
 
     package init(_ file: Declaration) throws {
         var groups: Set<[ExactText]> = []
+        var settings: [[ExactText]: String] = [:]
         queues = try file.items("queues", keys: ["topic"] + Self.options + ["order-by-key", "config"]).map {
             entry in
             let order: [String] =
@@ -30,16 +31,31 @@ package struct QueueDeclarations {
             if let twice = configs.first(where: { command.chosenSettings[$0.name] != nil }) {
                 throw entry.problem("another key of this entry already sets \(twice.name)")
             }
+            let letters: [(String, String)] =
+                command.deadLetterTopic.map { [("dead-letter-topic", $0)] } ?? []
+            for (name, value) in command.chosenSettings.map({ ($0.key, $0.value) })
+                + configs.map({ ($0.name, $0.value) }) + letters
+            where settings.updateValue(value, forKey: [(command.group ?? command.topic).exact, name.exact])
+                ?? value != value
+            {
+                throw entry.problem("an earlier entry gives this group another \(name)")
+            }
             return (entry, command, configs)
         }
     }
 
     /// What their topics get at their creation, unless the file says otherwise.
     package var topicDefaults: [String: [(String, String)]] {
-        queues.reduce(into: [:]) { $0[$1.command.topic] = QueueCreate.topicConfigs }
+        queues.map(\.command).reduce(into: [:]) { defaults, queue in
+            defaults[queue.topic] = defaults[queue.topic] ?? QueueCreate.topicConfigs
+            let letters: DeadLetterSetup = DeadLetterSetup(
+                group: queue.group ?? queue.topic, topic: queue.deadLetterTopic)
+            defaults[letters.topic] = DeadLetterSetup.topicConfigs.map { ($0.name, $0.value) }
+        }
     }
 
-    package func plan(_ plan: inout Plan, _ connection: ConnectionOptions) throws {
+    /// - Parameter configured: the topics to which the file gives configs, and which may so become fit for dead letters.
+    package func plan(_ plan: inout Plan, configured: Set<String>, _ connection: ConnectionOptions) throws {
         if queues.isEmpty { return }
         let session: QueueSession = try QueueSession(connection)
         let view: ClusterView = try session.session.refresh(topics: queues.map(\.command.topic))
@@ -70,6 +86,18 @@ package struct QueueDeclarations {
             }
             let letters: String? = command.deadLetterTopic.flatMap {
                 $0 == current[QueueProperties.deadLetterTopic.name] ? nil : $0
+            }
+            if !exists || letters != nil {
+                let chosen: String? = command.deadLetterTopic ?? current[QueueProperties.deadLetterTopic.name]
+                let topic: String = DeadLetterSetup(group: group, topic: chosen == "" ? nil : chosen).topic
+                if let problem = ShareConfig.problem(ofName: topic, prefix: "") {
+                    plan.refuse(entry, "\(problem); choose a name with dead-letter-topic")
+                } else if !configured.contains(topic),
+                    try !session.session.refresh(topics: [topic]).partitions(of: topic).isEmpty,
+                    let problem = try session.problem(ofDeadLetterTopic: topic, reading: [command.topic])
+                {
+                    plan.refuse(entry, problem)
+                }
             }
             let lines: [String] =
                 exists

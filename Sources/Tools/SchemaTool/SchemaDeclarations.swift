@@ -8,102 +8,178 @@ import Vocabulary
 
 /// The section `schemas` of an application's file. A subject's entries are its versions, oldest first.
 package struct SchemaDeclarations {
-    private let schemas: [(entry: Declaration, subject: String, source: SchemaSource, compatibility: String?)]
+    private struct Schema {
+        let entry: Declaration
+        let subject: String
+        let source: SchemaSource
+        /// The members of a registration besides the source.
+        let contract: JSON
+        /// The number by which references in the file name it. The registry may give it another.
+        let version: Int32?
+
+        var label: [ExactText]? { version.map { [subject.exact, "\($0)".exact] } }
+
+        func label(of reference: SchemaReference) -> [ExactText] {
+            [reference.qualifiedSubject(from: subject).exact, "\(reference.version)".exact]
+        }
+
+        func body(_ numbers: [[ExactText]: Int32]) -> JSON {
+            let references: [SchemaReference] = source.references.map {
+                SchemaReference(
+                    name: $0.name, subject: $0.subject, version: numbers[label(of: $0)] ?? $0.version)
+            }
+            return SchemaSource(source.format, source.text, references: references).json.adding(contract)
+        }
+    }
+
+    /// Keys with JSON text, and the registry's names for them.
+    private static let contractKeys: [(key: String, member: String)] = [
+        ("metadata", "metadata"), ("rules", "ruleSet"),
+    ]
+
+    private let schemas: [Schema]
+    private var levels: [ExactText: String] = [:]
 
     package init(_ file: Declaration) throws {
-        var levels: [ExactText: String] = [:]
-        schemas = try file.items(
-            "schemas", keys: ["subject", "file", "schema", "format", "reference", "compatibility"]
-        ).map { entry in
-            let input: SchemaFileOptions = try entry.parse(
-                as: SchemaFileOptions.self, options: ["format", "reference"])
-            let subject: String = try entry.required("subject")
-            let source: SchemaSource
-            switch (try entry.path("file"), try entry.text("schema"), input.chosenFormat) {
-            case (let path?, nil, _):
-                do { source = try input.read(path) } catch is ValidationError {
-                    throw entry.problem(
-                        "the name '\(path)' does not tell the format; add 'format: avro', protobuf or json")
-                }
-            case (nil, let text?, let format?):
-                source = SchemaSource(format, text, references: input.reference)
-            default: throw entry.problem("this entry needs either the key file, or schema and format")
+        let keys: [String] =
+            ["subject", "file", "schema", "format", "reference", "version", "compatibility"]
+            + Self.contractKeys.map(\.key)
+        schemas = try file.items("schemas", keys: keys).map(Self.schema)
+        for schema in schemas {
+            guard
+                let level = try schema.entry.parse(as: SchemaConfigure.self, options: ["compatibility"])
+                    .compatibility
+            else { continue }
+            guard level != "DEFAULT" else {
+                throw schema.entry.problem("name a level, or leave out compatibility")
             }
-            let level: String? = try entry.parse(as: SchemaConfigure.self, options: ["compatibility"])
-                .compatibility
-            guard level != "DEFAULT" else { throw entry.problem("name a level, or leave out compatibility") }
-            guard level == nil || levels.updateValue(level ?? "", forKey: subject.exact) ?? level == level
-            else {
-                throw entry.problem("an earlier entry gives \(subject) another compatibility")
+            guard levels.updateValue(level, forKey: schema.subject.exact) ?? level == level else {
+                throw schema.entry.problem("an earlier entry gives \(schema.subject) another compatibility")
             }
-            return (entry, subject, source, level)
         }
+    }
+
+    private static func schema(_ entry: Declaration) throws -> Schema {
+        let input: SchemaFileOptions = try entry.parse(
+            as: SchemaFileOptions.self, options: ["format", "reference"])
+        let source: SchemaSource
+        switch (try entry.path("file"), try entry.text("schema"), input.chosenFormat) {
+        case (let path?, nil, _):
+            do { source = try input.read(path) } catch is ValidationError {
+                throw entry.problem(
+                    "the name '\(path)' does not tell the format; add 'format: avro', protobuf or json")
+            }
+        case (nil, let text?, let format?): source = SchemaSource(format, text, references: input.reference)
+        default: throw entry.problem("this entry needs either the key file, or schema and format")
+        }
+        let contract: [(String, JSON)] = try contractKeys.compactMap { key, member in
+            guard let text = try entry.text(key) else { return nil }
+            guard let json = try? JSON.parse(Array(text.utf8)) else {
+                throw entry.problem("\(key) must be JSON")
+            }
+            return (member, json)
+        }
+        let version: Int32? = try entry.text("version").map {
+            guard let number = Int32($0) else { throw entry.problem("version must be a number") }
+            return number
+        }
+        return Schema(
+            entry: entry, subject: try entry.required("subject"), source: source, contract: .object(contract),
+            version: version)
     }
 
     package func plan(_ plan: inout Plan, _ connection: ConnectionOptions) throws {
         if schemas.isEmpty { return }
         try withRegistry(connection) { registry in
+            var remaining: [ExactText: Int] = schemas.reduce(into: [:]) {
+                $0[$1.subject.exact, default: 0] += 1
+            }
             // The registry cannot check a schema against changes that are only planned.
-            var (changing, configured): (Set<ExactText>, Set<ExactText>) = ([], [])
-            for (entry, subject, source, level) in schemas {
-                func send(_ method: String, _ path: [String], _ body: JSON) throws {
-                    do { try registry.send(method, path, body: body) } catch {
-                        throw entry.problem("\(subject): \(error)")
+            var (changing, seen, unchecked): (Set<ExactText>, Set<ExactText>, Set<ExactText>) = ([], [], [])
+            var (numbers, planned): ([[ExactText]: Int32], Set<[ExactText]>) = ([:], [])
+            for schema in schemas {
+                let (subject, level): (String, String?) = (schema.subject, levels[schema.subject.exact])
+                func send(_ method: String, _ path: [String], _ body: JSON) throws -> JSON {
+                    do { return try registry.send(method, path, body: body) } catch {
+                        throw schema.entry.problem("\(subject): \(error)")
                     }
                 }
-                if let level, configured.insert(subject.exact).inserted,
-                    try Self.compatibility(of: subject, registry) != level
-                {
-                    changing.insert(subject.exact)
-                    plan.add(["subject \(subject): compatibility \(level)"]) {
-                        try send("PUT", ["config", subject], ["compatibility": .string(level)])
+                func set(_ level: String) throws {
+                    _ = try send("PUT", ["config", subject], ["compatibility": .string(level)])
+                }
+                if let level, seen.insert(subject.exact).inserted {
+                    // The history of a new subject may have been written under other levels.
+                    if remaining[subject.exact] != 1,
+                        try Self.ifFound({ try registry.versions(of: subject) }) == nil
+                    {
+                        unchecked.insert(subject.exact)
+                    } else if try registry.settings(of: subject).compatibility != level {
+                        changing.insert(subject.exact)
+                        plan.add(["subject \(subject): compatibility \(level)"]) { try set(level) }
                     }
                 }
-                let awaitsReference: Bool = source.references.contains {
-                    changing.contains($0.qualifiedSubject(from: subject).exact)
+                remaining[subject.exact, default: 0] -= 1
+                if !schema.source.references.contains(where: { planned.contains(schema.label(of: $0)) }) {
+                    if let found = try Self.ifFound({
+                        try registry.send("POST", ["subjects", subject], body: schema.body(numbers))
+                    }) {
+                        if let label = schema.label {
+                            numbers[label] = found["version"]?.integer.map { Int32(clamping: $0) }
+                        }
+                        continue
+                    }
+                    if !schema.source.references.contains(where: {
+                        changing.contains(schema.label(of: $0)[0])
+                    }),
+                        let problem = try Self.problem(
+                            of: schema.body(numbers), in: subject, isFinal: !changing.contains(subject.exact),
+                            registry)
+                    {
+                        plan.refuse(schema.entry, problem)
+                    }
                 }
-                do {
-                    try registry.send("POST", ["subjects", subject], body: source.json)
-                    continue
-                } catch let failure as RegistryFailure where failure.status == 404 || failure.status == 422 {}
-                if !awaitsReference,
-                    let problem = try Self.problem(
-                        of: source, in: subject, isFinal: !changing.contains(subject.exact), registry)
-                {
-                    plan.refuse(entry, problem)
-                }
-                changing.insert(subject.exact)
+                let suspendsChecks: Bool =
+                    changing.insert(subject.exact).inserted && unchecked.contains(subject.exact)
+                if let label = schema.label { planned.insert(label) }
                 plan.add(["register a version of \(subject)"]) {
-                    try send("POST", ["subjects", subject, "versions"], source.json)
+                    if suspendsChecks { try set("NONE") }
+                    let response: JSON = try send(
+                        "POST", ["subjects", subject, "versions"], schema.body(numbers))
+                    if let label = schema.label {
+                        numbers[label] = response["version"]?.integer.map { Int32(clamping: $0) }
+                    }
+                }
+                if let level, remaining[subject.exact] == 0, unchecked.contains(subject.exact) {
+                    plan.add(["subject \(subject): compatibility \(level)"]) { try set(level) }
                 }
             }
         }
     }
 
+    /// An invalid schema is not found either.
+    private static func ifFound<Value>(_ request: () throws -> Value) throws -> Value? {
+        do { return try request() } catch let failure as RegistryFailure
+            where failure.status == 404 || failure.status == 422
+        {
+            return nil
+        }
+    }
+
     /// - Parameter isFinal: nothing else changes the subject before. Otherwise the schema need only be valid.
-    private static func problem(
-        of source: SchemaSource, in subject: String, isFinal: Bool, _ registry: RegistryClient
-    ) throws -> String? {
+    private static func problem(of body: JSON, in subject: String, isFinal: Bool, _ registry: RegistryClient)
+        throws -> String?
+    {
         let path: [String] = ["compatibility", "subjects", subject, "versions"]
         do {
-            if try registry.send("POST", path, body: source.json)["is_compatible"]?.isTrue == true || !isFinal
-            {
+            if try registry.send("POST", path, body: body)["is_compatible"]?.isTrue == true || !isFinal {
                 return nil
             }
         } catch let failure as RegistryFailure where failure.status == 422 {
             return "\(subject): \(failure)"
         }
         let reasons: [JSON] =
-            try registry.send("POST", path, ["verbose": "true"], body: source.json)["messages"]?.items ?? []
+            try registry.send("POST", path, ["verbose": "true"], body: body)["messages"]?.items ?? []
         return "the schema is incompatible with \(subject): \(reasons.first?.string ?? "")"
-    }
-
-    /// Nil unless the subject has its own.
-    private static func compatibility(of subject: String, _ registry: RegistryClient) throws -> String? {
-        do { return try registry.send("GET", ["config", subject])["compatibilityLevel"]?.string } catch let
-            failure
-            as RegistryFailure where failure.status == 404
-        { return nil }
     }
 
     /// Every version, after those that it refers to. Empty without a registry.
@@ -114,29 +190,30 @@ package struct SchemaDeclarations {
                 var level: String?
                 if remaining[subject.exact] == nil {
                     remaining[subject.exact] = try registry.versions(of: subject)
-                    level = try compatibility(of: subject, registry)
+                    level = try registry.settings(of: subject).compatibility
                 }
                 while let version = remaining[subject.exact]?.first, version <= last {
                     remaining[subject.exact]?.removeFirst()
-                    let source: SchemaSource = try registry.schema(of: subject, version: version).source
-                    for reference in source.references {
+                    let schema: RegisteredSchema = try registry.schema(of: subject, version: version)
+                    let references: [SchemaReference] = schema.source.references
+                    for reference in references {
                         try add(reference.qualifiedSubject(from: subject), upTo: reference.version)
                     }
-                    nodes.append(
-                        YAMLNode(entries: [
-                            ("subject", YAMLNode(subject)),
-                            ("compatibility", level.take().map { YAMLNode($0) }),
-                            ("format", YAMLNode(source.format.rawValue.lowercased())),
-                            (
-                                "reference",
-                                YAMLNode(
-                                    .list(
-                                        source.references.map {
-                                            YAMLNode("\($0.name)=\($0.subject):\($0.version)")
-                                        }))
-                            ),
-                            ("schema", YAMLNode(source.text)),
-                        ]))
+                    let entries: [(String, YAMLNode?)] = [
+                        ("subject", YAMLNode(subject)), ("version", YAMLNode(version)),
+                        ("compatibility", level.take().map { YAMLNode($0) }),
+                        ("format", YAMLNode(schema.source.format.rawValue.lowercased())),
+                        (
+                            "reference",
+                            YAMLNode(
+                                .list(references.map { YAMLNode("\($0.name)=\($0.subject):\($0.version)") }))
+                        ),
+                        ("schema", YAMLNode(schema.source.text)),
+                    ]
+                    let contract: [(String, YAMLNode?)] = contractKeys.map { key, member in
+                        (key, schema.json[member].flatMap { $0.members.isEmpty ? nil : YAMLNode($0) })
+                    }
+                    nodes.append(YAMLNode(entries: entries + contract))
                 }
             }
             let subjects: [String]

@@ -72,6 +72,7 @@ def test_an_export_matches_its_cluster_and_builds_another(cli, make_broker, exam
     [
         ("topics: [{name: new}, {name: orders, config: {retention.ms: 1h}}]", "delete records", True),
         ("topics: [{name: new}, {name: orders, config: {cleanup.policy: [compact, delete]}}]", "delete records", True),
+        ("topics: [{name: new}]\nqueues: [{topic: q, dead-letter-topic: orders}]", "dead-letter topic", False),
         ("topics: [{name: new}, {name: orders, partitions: 2}]", "cannot fall", False),
         ("topics: [{name: new}, {name: orders, config: {retention: 1}}]", "retention", False),
         ("topics: [{name: new}, {name: wide, replication-factor: 2}]", "wide", False),
@@ -113,18 +114,42 @@ def test_a_mistake_is_named_before_any_connection(text, message):
     assert message in errors and "hunter2" not in errors
 
 
+def test_an_export_keeps_references_rules_and_a_history_under_older_levels(cli, make_broker):
+    for kind in "int", "long", "double":
+        money = {"type": "record", "name": "Money", "fields": [{"name": "cents", "type": kind}]}
+        cli("schema", "register", "money", "-", "-f", "avro", stdin=json.dumps(money))
+    rules = {"domainRules": [{"name": "pii", "kind": "TRANSFORM", "mode": "WRITEREAD", "type": "ENCRYPT"}]}
+    order = {"type": "record", "name": "Order", "fields": [{"name": "total", "type": "Money"}]}
+    entry = {"subject": "order", "format": "avro", "schema": json.dumps(order), "reference": "Money=money:2"}
+    cli("apply", "-", stdin=json.dumps({"schemas": [entry | {"rules": json.dumps(rules)}]}))
+    cli("schema", "delete", "money", 1)
+    cli("schema", "config", "--compatibility", "full")
+    exported, other = cli("export").stdout, Commands(make_broker(**OPEN_AUTHORIZER).bootstrap)
+    other("apply", "-", stdin=exported)
+    for each in cli, other:
+        each("apply", "-", "--dry-run", stdin=exported)
+    renumbered = exported.replace("version: 2", "version: 1").replace("version: 3", "version: 2")
+    assert other("export").stdout == renumbered.replace("money:2", "money:1")
+    assert "ENCRYPT" in exported and exported.count("compatibility: FULL") == 2
+
+
+def test_a_queue_can_have_a_dead_letter_topic_of_the_file(cli):
+    cli("apply", "-", stdin="topics: [{name: q.dead, partitions: 2}]\nqueues: [{topic: q}]")
+    assert "retention.ms: -1" in cli("export").stdout
+
+
 def test_entries_can_share_values(cli):
     cli("apply", "-", stdin="topics:\n  - &first {name: a, partitions: 3}\n  - {<<: *first, name: b}")
     assert [len(topic["partitions"]) for topic in cli.objects("topic", "describe")] == [3, 3]
 
 
-@pytest.mark.parametrize(("options", "count"), [([], 1), (["--brokers", "3"], 3), (["--secure"], 1)])
-def test_a_development_broker_is_ready_when_the_file_is_applied(tmp_path, example, options, count):
+@pytest.mark.parametrize("options", [[], ["--brokers", "3"], ["--secure"]])
+def test_a_development_broker_is_ready_when_the_file_is_applied(tmp_path, example, options):
     command = [binary(), "dev", "--port", "0", "--data", tmp_path / "data", "--apply", example, *options]
     with contextlib.ExitStack() as stack:
         process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
         stack.callback(process.terminate)
-        address = re.search(r"kafka=(\S+)", [process.stdout.readline() for _ in range(count)][-1])[1]
+        address = re.search(r"kafka=(\S+)", process.stdout.readline())[1]
         login = ["--command-config", tmp_path / "data/security/client.properties"]
         only = [f"--only={name}" for name in ("topics", "queues", "schemas", "quotas")]
         run("apply", example, "--dry-run", "-b", address, *(login if "--secure" in options else only))
@@ -134,7 +159,7 @@ def test_a_development_broker_is_ready_when_the_file_is_applied(tmp_path, exampl
 def test_it_stops_if_the_file_is_refused(tmp_path, example, options):
     example.write_text("topics: [{name: a, config: {retention: 1}}]")
     done = run("dev", "--port", 0, "--data", tmp_path / "data", "--apply", example, *options, code=1)
-    assert done.stdout.count("ready") == len(options) // 2 and "nothing was changed" in done.stderr
+    assert done.stdout == "" and "nothing was changed" in done.stderr
 
 
 def test_other_commands_succeed_if_the_wanted_state_is_there(cli):
@@ -146,6 +171,7 @@ def test_other_commands_succeed_if_the_wanted_state_is_there(cli):
         "topic delete absent",
         "topic reassign t --cancel",
         "group delete absent",
+        "schema delete absent",
         "user delete absent",
         "quota remove --user absent",
         "acl remove --user absent --topic t --operation read",

@@ -42,7 +42,7 @@ struct Application {
             switch section {
             case .topics:
                 try topics.plan(&plan, defaults: queues.topicDefaults, isConfirmed: command.yes, connection)
-            case .queues: try queues.plan(&plan, connection)
+            case .queues: try queues.plan(&plan, configured: topics.configured, connection)
             case .schemas: try schemas.plan(&plan, connection)
             case .users: try users.plan(&plan, readsPasswords: !command.dryRun, connection)
             case .acls: try acls.plan(&plan, connection)

@@ -41,6 +41,8 @@ struct TopicDeclarations {
         }
     }
 
+    var configured: Set<String> { Set(topics.filter { !$0.configs.isEmpty }.map(\.name)) }
+
     /// - Parameter defaults: by topic, the configs that a new one gets unless the file has them.
     /// - Parameter isConfirmed: changes that delete records or copies are wanted.
     func plan(

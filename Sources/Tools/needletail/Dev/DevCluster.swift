@@ -51,6 +51,8 @@ struct DevCluster {
         nt_ignore_sigpipe()  // Whoever read the ready lines may be gone; the brokers go on.
         var instructions = try prepare()
         var (ready, application, hasFailed): (Set<Int>, DevApplication?, Bool) = ([], application, false)
+        // A test may start at the first ready line, so all wait for the application.
+        var held: [String] = []
         let supervisor = Supervisor(
             path: Self.program,
             programs: ids.map { id in
@@ -64,13 +66,14 @@ struct DevCluster {
                 switch event {
                 case .output(let line, let index):
                     if line.hasPrefix(Self.readyPrefix) { ready.insert(index) }
+                    held.append(line)
                     let properties: String? = isSecure ? "\(directory)/security/client.properties" : nil
                     if ready.count == count, application.take()?.apply(after: line, properties: properties) == false {
                         hasFailed = true
                         kill(getpid(), SIGTERM)
-                        return
                     }
-                    writeLine(TerminalLine(relaying: line), to: STDOUT_FILENO)
+                    guard application == nil, !hasFailed else { return }
+                    for line in exchange(&held, with: []) { writeLine(TerminalLine(relaying: line), to: STDOUT_FILENO) }
                     guard ready.count == count else { return }
                     for line in instructions { writeLine(line, to: STDOUT_FILENO) }
                     instructions = []
