@@ -25,13 +25,14 @@ package final class ForeignSchemaCheck {
         }
     }
 
-    package func problem(of record: RecordToSend) -> String? {
+    /// - Parameter isFromHere: asked for the first record of each id.
+    package func problem(of record: RecordToSend, isFromHere: () -> Bool) -> String? {
         for (isKey, header) in fields where hasRegistry {
             let tagged: [UInt8]? =
                 record.headers.last { $0.keyBytes == header }?.value ?? (isKey ? record.key : record.value)
             guard case .id(let id)? = tagged?.withUnsafeBytes({ SchemaTag($0) }), id > 0 else { continue }
             if problems[id] == nil, problems.count < Self.lookupsMax {
-                problems[id] = .some(lookUp(id, isKey: isKey))
+                problems[id] = .some(isFromHere() ? nil : lookUp(id, isKey: isKey))
             }
             guard case let problem?? = problems[id] else { continue }
             return

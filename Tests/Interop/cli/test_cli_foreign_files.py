@@ -39,6 +39,8 @@ def test_bad_rows_are_named_by_their_line_and_kept_with_the_header(cli, topic, t
     assert [line.split(": ")[1] for line in errors[:-1]] == ["line 4", "line 5", "line 6", "line 8"]
     assert contents(cli, topic) == [("k", '{"name":"a\\nb","total":1.50}', []), ("k", '{"name":"d","total":null}', [])]
     assert (tmp_path / "rejects").read_text().splitlines() == [rows[n] for n in (0, 2, 3, 4, 6)]
+    assert "header" in cli("produce", topic, *options, stdin="total,name\n1,a\nshort\n", code=1).stderr
+    assert len(contents(cli, topic)) == 2
 
 
 def test_a_spreadsheets_empty_rows_and_last_column_are_left_out(cli, topic):
@@ -46,7 +48,7 @@ def test_a_spreadsheets_empty_rows_and_last_column_are_left_out(cli, topic):
     assert contents(cli, topic) == [(None, '{"a":"1","b":"2"}', [])]
 
 
-@pytest.mark.parametrize("text", ["a,a\n1,2\n", "a,b;c\n1,2;3\n", "a,b\r1,2\r"])
+@pytest.mark.parametrize("text", ["a,a\n1,2\n", "a,b;c\n1,2;3\n", "a,b\r1,2\r", "sep=;\na;b\n"])
 def test_a_bad_header_sends_nothing(cli, topic, text):
     assert "line 1: the header" in cli("produce", topic, "-f", "csv", stdin=text, code=1).stderr
     assert contents(cli, topic) == []
@@ -79,6 +81,12 @@ def test_records_are_not_loaded_under_another_clusters_schema(make_broker):
     dump = here("consume", "t", "-f", "json").stdout
     assert "schema id 1 of another cluster" in there("produce", "copy", "-f", "json", stdin=dump, code=1).stderr
     assert there.records("copy") == []
+    # An untagged first record gets through, and must not make the next attempt look like a local copy.
+    here("produce", "mixed", stdin="untagged\n")
+    here("produce", "mixed", "--value-subject", "t-value", stdin="1\n")
+    there("topic", "create", "mixed", "-p", 1)
+    for _ in range(2):
+        there("produce", "mixed", "-f", "json", stdin=here("consume", "mixed", "-f", "json").stdout, code=1)
     there("produce", "copy", "-f", "json", "--keep-schema-ids", stdin=dump)
     here("produce", "copy", "-f", "json", stdin=dump)
     assert contents(here, "copy") == contents(there, "copy") == contents(here, "t")

@@ -54,6 +54,7 @@ package final class CSVRecordParser: RecordParser {
     }
 
     private func readHeader(_ line: ArraySlice<UInt8>) throws(LineProblem) {
+        if line.starts(with: "sep=".utf8) { throw LineProblem("this line is for Excel; remove it") }
         let names: [String] = try csv.fields(of: line).map(\.trimmed)
         var seen: Set<ExactText> = []
         if let name = names.first(where: { !seen.insert($0.exact).inserted }) {

@@ -12,8 +12,8 @@ package final class ProduceLoop {
     package let session: ProducerSession
     package let topic: String
     package private(set) var input: RecordInput
-    /// Returns the reason why a record must not be sent, given the current time.
-    package var check: ((RecordToSend, Timestamp) -> String?)?
+    /// Returns the reason why a record must not be sent, given its line and the current time.
+    package var check: ((RecordToSend, ArraySlice<UInt8>, Timestamp) -> String?)?
     private let explain: (ClientError) -> String
     private var waiting: RecordToSend?  // Read, not yet accepted.
     private var accepted = 0
@@ -128,7 +128,7 @@ package final class ProduceLoop {
             if record.partition ?? 0 >= partitionCount {
                 guard input.partition == nil, let partition = record.partition else { throw .unknownPartition(record.partition ?? -1) }
                 input.rejectLine("topic \(topic) has no partition \(partition), only \(partitionCount) in all; add partitions, or pass --ignore partition")
-            } else if let problem = check?(record, time) {
+            } else if let problem = check?(record, input.line, time) {
                 input.rejectLine(problem)
             } else {
                 let tag = RecordTag(number: input.lines.number, byteCount: (record.key?.count ?? 0) + (record.value?.count ?? 0))

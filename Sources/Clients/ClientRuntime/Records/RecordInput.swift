@@ -7,8 +7,8 @@ package struct RecordInput {
     package private(set) var lines: LineReader
     package private(set) var badLines = 0
     package let rejects: RejectedLines?
-    /// The line of the first record.
-    package private(set) var firstLine: [UInt8]?
+    /// The line of the last record.
+    package private(set) var line: ArraySlice<UInt8> = []
     private let parser: any RecordParser
     private let headers: [RecordToSend.Header]
     private let delayMs: Int64?
@@ -42,11 +42,12 @@ package struct RecordInput {
                 guard let line = try lines.next(for: parser) else { return nil }
                 rejects?.hold(line, number: lines.number)
                 guard var record = try parser.record(from: line, at: time) else {
-                    rejects?.header = parser.header
+                    if let header = parser.header { rejects?.begin(with: header) }
+                    if rejects?.failure != nil { return nil }
                     rejects?.finish(lines.number, isRejected: false)
                     continue
                 }
-                if firstLine == nil { firstLine = Array(line) }
+                self.line = line
                 record.headers = record.headers.isEmpty ? headers : record.headers + headers
                 if let delayMs {
                     let due = Array("\(time.milliseconds + delayMs)".utf8)

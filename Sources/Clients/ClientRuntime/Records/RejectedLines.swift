@@ -1,4 +1,5 @@
 import Glibc
+import SystemCalls
 
 /// `produce --rejects`: keeps the lines that were not delivered, so that they can be corrected and sent again.
 package final class RejectedLines {
@@ -8,8 +9,9 @@ package final class RejectedLines {
     private var pending: [Int: (line: [UInt8], isRejected: Bool)] = [:]
     private var first: Int = 1
     package private(set) var failure: String?
-    /// Begins the file.
-    var header: [UInt8]?
+    /// Written before the first line of a new file.
+    private var header: [UInt8]?
+    private var hasHeader: Bool = false
 
     package init(appendingTo path: String) throws(LineProblem) {
         (self.path, descriptor) = (path, open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600))
@@ -30,7 +32,7 @@ package final class RejectedLines {
         if isRejected { pending[number]?.isRejected = true } else { pending[number] = nil }
         while !pending.isEmpty, pending[first]?.isRejected != false {
             if let line = pending.removeValue(forKey: first)?.line, failure == nil,
-                !writeAll(descriptor, takeHeader() + line + [UInt8(ascii: "\n")])
+                !writeAll(descriptor, (header.take() ?? []) + line + [UInt8(ascii: "\n")])
             {
                 failure = "cannot write line \(first) to \(path): \(describe(errno))"
             }
@@ -38,8 +40,16 @@ package final class RejectedLines {
         }
     }
 
-    private func takeHeader() -> [UInt8] {
-        header.take().flatMap { lseek(descriptor, 0, SEEK_END) > 0 ? nil : $0 + [UInt8(ascii: "\n")] } ?? []
+    /// Rows under another header would be misread when the file is sent again.
+    func begin(with line: [UInt8]) {
+        guard !exchange(&hasHeader, with: true) else { return }
+        let wanted: [UInt8] = line + [UInt8(ascii: "\n")]
+        guard lseek(descriptor, 0, SEEK_END) > 0 else { return header = wanted }
+        let file = fopen(path, "re")
+        defer { if let file { fclose(file) } }
+        if file.flatMap({ readBytes($0, wanted.count) }) != wanted {
+            failure = "\(path) does not begin with the input's header; name another file with --rejects"
+        }
     }
 
     func rejectRemaining() { for number in pending.keys.sorted() { finish(number, isRejected: true) } }

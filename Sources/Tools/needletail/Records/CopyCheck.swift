@@ -19,8 +19,7 @@ final class CopyCheck {
     private let keepsPartitions: Bool
     private let allowsExpired: Bool
     /// Nil if the user vouches for the schema ids.
-    private let encoding: EncodingOptions?
-    private var schemas: ForeignSchemaCheck?
+    private let schemas: ForeignSchemaCheck?
     /// Read when the first record needs it, because that takes a permission which producers may lack.
     private lazy var retention: TopicRetention? = readRetention()
     /// The records are in a topic of this cluster that keeps them no longer than the copy does.
@@ -30,8 +29,9 @@ final class CopyCheck {
         topic = command.topic
         keepsPartitions = command.partition == nil && !command.input.ignore.contains(.partition)
         allowsExpired = command.input.allowExpired
-        encoding = command.input.keepSchemaIds ? nil : command.encoding
         session = try AdminSession(command.connection, clientID: ProduceCommand.clientID)
+        schemas =
+            command.input.keepSchemaIds ? nil : ForeignSchemaCheck(for: topic, command.encoding, session)
         // Reports an unreachable cluster before the command waits for input.
         try session.refresh(topics: [topic])
     }
@@ -41,9 +41,6 @@ final class CopyCheck {
     func requireTarget(for first: RecordToSend, in line: [UInt8]) throws -> Bool {
         guard let json = try? JSON.parse(line), let source = json["topic"]?.string else { return false }
         let view: ClusterView = try session.refresh(topics: [topic, source])
-        if let encoding, try !isInThisCluster(json, of: source) {
-            schemas = ForeignSchemaCheck(for: topic, encoding, session)
-        }
         // With the target's own name, the original is in another cluster, or gone.
         if !allowsExpired, source != topic, !view.partitions(of: source).isEmpty,
             let original = TopicRetention(of: source, session)
@@ -62,8 +59,12 @@ final class CopyCheck {
         return true
     }
 
-    /// Whether the record's place in this cluster has one with the same timestamp.
-    private func isInThisCluster(_ record: JSON, of source: String) throws -> Bool {
+    /// Whether the line names no origin, or one in this cluster that has a record with the same timestamp.
+    private func isFromHere(_ line: ArraySlice<UInt8>) throws -> Bool {
+        guard let record = try? JSON.parse(Array(line)), let source = record["topic"]?.string else {
+            return true
+        }
+        try session.refresh(topics: [source])
         guard let offset = record["offset"]?.integer,
             let time = (record["timestamp"] ?? record["ts"])?.integer, time > 0,
             let place = session.view.partitions(of: source).first(where: {
@@ -76,8 +77,9 @@ final class CopyCheck {
     }
 
     /// Why the record must not be sent.
-    func problem(of record: RecordToSend, at time: Timestamp) -> String? {
-        schemas?.problem(of: record) ?? expiryProblem(of: record, at: time)
+    func problem(of record: RecordToSend, in line: ArraySlice<UInt8>, at time: Timestamp) -> String? {
+        schemas?.problem(of: record) { (try? isFromHere(line)) == true }
+            ?? expiryProblem(of: record, at: time)
     }
 
     /// Retention deletes whole segments, so a log has older records than its limit. An old export has even older ones.

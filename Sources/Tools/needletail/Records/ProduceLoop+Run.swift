@@ -14,11 +14,11 @@ extension ProduceLoop {
     func run(isAcknowledged: Bool, quiet: Bool, copy: CopyCheck?) throws {
         let first: RecordToSend? = copy == nil ? nil : peek()
         var isCopy: Bool = false
-        if let copy, let first, let line = input.firstLine {
-            isCopy = try copy.requireTarget(for: first, in: line)
+        if let copy, let first {
+            isCopy = try copy.requireTarget(for: first, in: Array(input.line))
         }
         try waitForTopic()
-        if let first, isCopy, let problem = copy?.problem(of: first, at: wallClock()) {
+        if let first, isCopy, let problem = copy?.problem(of: first, in: input.line, at: wallClock()) {
             throw Failure.failed("nothing was sent, because of the first record: \(problem)")
         }
         check = copy?.problem
