@@ -27,7 +27,13 @@ struct SchemaDelete: ParsableCommand {
     @Flag(help: "Do not ask for confirmation of --permanent.") var yes: Bool = false
     @Flag(help: "Print one line of JSON.") var json: Bool = false
 
-    func run() throws { try withRegistry(connection, delete) }
+    func run() throws {
+        try withRegistry(connection) { registry in
+            do { try delete(in: registry) } catch let failure as RegistryFailure where failure.status == 404 {
+                complain("warning: \(failure)")
+            }
+        }
+    }
 
     private func delete(in registry: RegistryClient) throws {
         var registry = registry
@@ -49,7 +55,7 @@ struct SchemaDelete: ParsableCommand {
             where Self.softDeletedCodes.contains(failure.code)
         {
             if !permanent {
-                throw Failure.failed("\(target) is already soft-deleted; pass --permanent to remove it")
+                return complain("warning: \(target) is already soft-deleted; pass --permanent to remove it")
             }
         }
         if permanent {

@@ -49,14 +49,15 @@ def test_a_topics_life(tool, topic):
 
 def test_topic_errors_are_one_line_and_say_what(tool, topic):
     tool("topic", "create", topic)
-    assert f"{topic} already exists; use 'needletail topic alter'" in tool("topic", "create", topic, fails=True)
-    tool("topic", "create", topic, "--if-not-exists")
+    assert f"{topic} already exists, and does not match" in tool("topic", "create", topic, "-p", 2, fails=True)
+    tool("topic", "create", topic, "-p", 2, "--if-not-exists")
     missing = "topic no-such does not exist; run 'needletail topic list' to list the topics"
-    for command in (("topic", "delete"), ("topic", "describe"), ("consume",)):
+    for command in (("topic", "describe"), ("consume",)):
         assert missing in tool(*command, "no-such", fails=True)
     assert missing in tool("topic", "alter", "no-such", "--config", "retention.ms=1", fails=True)
     tool("topic", "delete", "no-such", "--if-exists")
     assert "retention.ms" in tool("topic", "create", topic + "x", "--config", "retention.ms=soon", fails=True)
+    tool("topic", "alter", topic, "--partitions", 2)
     tool("topic", "alter", topic, "--partitions", 1, fails=True)
     assert "could be" in tool("topic", "create", topic + "y", "--validate-only")
     assert topic + "y" not in tool("topic", "list").splitlines()

@@ -41,11 +41,11 @@ def test_a_change_that_is_found_in_place_succeeds_with_a_warning(proxies):
     proxy, acl = proxies[0], "--user ann --topic t --operation read"
     cli = Commands(proxy.bootstrap)
     assert "a response was lost" in run_losing(proxy, CREATE_TOPICS, "topic create t")
-    cli("topic", "create", "t", code=1)
+    assert "lost" not in cli("topic", "create", "t").stderr
     run_losing(proxy, CREATE_ACLS, f"acl add {acl}")
     assert len(cli.objects("acl", "list")) == 1
     assert "a response was lost" in run_losing(proxy, DELETE_ACLS, f"acl remove {acl}")
-    assert "no ACL matches" in cli("acl", "remove", *acl.split(), code=1).stderr
+    assert "no ACL matches" in cli("acl", "remove", *acl.split()).stderr
 
 
 def test_a_znode_write_fails_only_if_its_outcome_is_unknown(proxies):

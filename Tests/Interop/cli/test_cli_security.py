@@ -79,6 +79,11 @@ class SecureDev:
     def run(self, *arguments, **options) -> str:
         return succeeds(*arguments, "--command-config", self.admin, **options)
 
+    def warns(self, *arguments) -> str:
+        done = needletail(*arguments, "--command-config", self.admin)
+        assert done.returncode == 0 and done.stderr.startswith("warning: "), done
+        return done.stderr
+
     def refuses(self, *arguments, **options) -> str:
         return fails(*arguments, "--command-config", self.admin, **options)
 
@@ -506,7 +511,7 @@ def test_a_user_is_created_updated_and_deleted(dev, tmp_path):
     assert {"user": "erin", "credentials": credentials} in objects(dev.run("user", "list", "--json"))
     dev.run("user", "delete", "erin")
     assert not can_log_in("second") and "erin" not in dev.run("user", "list")
-    assert "does not exist" in dev.refuses("user", "delete", "erin")
+    assert "does not exist" in dev.warns("user", "delete", "erin")
     assert "--force" in dev.refuses("user", "delete", "admin")
 
 
@@ -587,7 +592,7 @@ def test_remove_needs_a_target_and_spares_denials(dev):
     assert preview.count("User:heidi") == 2 and "\x1b" not in preview
     dev.run("acl", "remove", "--user", "heidi")
     assert [acl["permission"] for acl in objects(dev.run("acl", "list", "--user", "heidi", "--json"))] == ["DENY"]
-    assert "--deny" in dev.refuses("acl", "remove", "--user", "heidi")
+    assert "--deny" in dev.warns("acl", "remove", "--user", "heidi")
     dev.run("acl", "remove", "--user", "heidi", "--deny")
 
 
@@ -662,7 +667,7 @@ def test_quotas_are_set_listed_and_removed(dev):
     dev.run("quota", "remove", "--user", "judy", "--default-client-id")
     dev.run("quota", "remove", "--address", "10.0.0.7")
     assert quotas() == [({"user": "judy"}, {"request_percentage": 12.5})]
-    assert "no such quota" in dev.refuses("quota", "remove", "--default-address")
+    assert "no such quota" in dev.warns("quota", "remove", "--default-address")
     for mistake in ("--producer-byte-rate 1", "--user a", "--default-address --producer-byte-rate 1"):
         dev.refuses("quota", "set", *mistake.split(), code=64)
 

@@ -150,7 +150,7 @@ def test_transactional_ids_are_escaped(server, cli):
     ],
 )  # fmt: skip
 def test_an_error_is_one_line(cli, command):
-    [error] = cli(*command.split(), "cleanup.policy=" + ODD, code=1, stdin="x\n")
+    [error] = cli(*command.split(), "cleanup.policy=" + ODD, code=int("delete" not in command), stdin="x\n")
     assert r"a\r\nb \x1b[31m" in error
 
 

@@ -62,7 +62,7 @@ def test_a_topics_moves_are_cancelled_although_some_partitions_have_none(new_clu
     exported = json.loads(cluster.tool("topic", "reassign", "t", "--export"))
     assert [partition["replicas"] for partition in exported["partitions"]] == [[1], [3]]
     assert "cancelled" in cluster.tool("topic", "reassign", "t", "--cancel")
-    assert "no reassignment" in cluster.tool("topic", "reassign", "t", "--cancel", code=1)
+    assert "no reassignment" in cluster.tool("topic", "reassign", "t", "--cancel")
 
 
 @pytest.mark.parametrize("fault", ["unmounted", "killed"])

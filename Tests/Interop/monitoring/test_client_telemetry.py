@@ -106,7 +106,7 @@ def test_librdkafka_reports_metrics_and_latency_until_its_subscription_is_delete
 def test_subscriptions_are_validated_listed_and_combined(cluster):
     tool = ("client", "subscription")
     assert "regular expression" in cluster.tool(*tool, "set", "x", "--metrics", "*", "--match", "client_id=(", code=1)
-    assert "does not exist" in cluster.tool(*tool, "delete", "x", code=1)
+    assert "does not exist" in cluster.tool(*tool, "delete", "x")
     assert Pusher(cluster, "unmatched-manual").subscription["requestedMetrics"] == []
     pusher = Pusher(cluster, "manual-more")
     subscribe(cluster, "manual-more", "--metrics", "more.")

@@ -98,7 +98,7 @@ def test_a_new_password_and_the_deletion_of_one_credential_end_nothing(cluster):
         eventually(lambda: not is_served(session))
     assert can_log_in(cluster.address("CLEAR"), *token)
     assert "no password), 1 ACL, 1 delegation token" in cluster.tool("user", "delete", "app")
-    assert "does not exist" in cluster.tool("user", "delete", "app", code=1)
+    assert "does not exist" in cluster.tool("user", "delete", "app")
 
 
 def test_a_topic_does_not_open_to_everyone_with_its_last_user(cluster):

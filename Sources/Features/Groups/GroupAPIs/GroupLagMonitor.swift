@@ -63,7 +63,12 @@ final class GroupLagMonitor {
         // A partition without a leader keeps its last offsets, so that an outage does not lower the lag.
         bounds = bounds.filter { partitions.contains($0.key) && $0.value.topicID == topicID(of: $0.key) }
         reader.bounds(of: partitions.sorted()) { [unowned self, positions] found in
+            let counts: [TopicPartition: Int] = times.keys.reduce(into: [:]) {
+                $0[$1.partition, default: 0] += 1
+            }
             times = times.filter { record, _ in
+                // One round could not read them all again.
+                if counts[record.partition, default: 0] >= LagReader.fetchesPerLeaderMax { return true }
                 guard let end = found[record.partition]?.end, end != bounds[record.partition]?.end else {
                     return true
                 }

@@ -50,7 +50,7 @@ package final class LagReader {
     }
 
     /// A Fetch names a partition once, so several offsets in one partition need separate requests.
-    private static let fetchesPerLeaderMax: Int = 8
+    static let fetchesPerLeaderMax: Int = 8
     private static let latest: Int64 = -1
     private static let earliest: Int64 = -2
 

@@ -4,7 +4,10 @@
 enum VersionFlag {
     static func isGiven(in arguments: ArraySlice<String>, root: CommandNode) -> Bool {
         let options = arguments.prefix { $0 != "--" }
-        guard options.contains("--version") else { return false }
+        // With a value after it, it was meant as an option of the command, which must not seem to have succeeded.
+        guard let index = options.firstIndex(of: "--version"),
+            options[(index + 1)...].first?.hasPrefix("-") != false || index == options.startIndex
+        else { return false }
         return !options.reduce(root) { $0[$1] ?? $0 }.optionNames.contains("--version")
     }
 }
