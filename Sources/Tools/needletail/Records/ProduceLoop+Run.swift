@@ -113,7 +113,10 @@ extension ProduceLoop {
                 "error: a broker did not confirm that it has read the records, so some may be lost; use --acks all"
             )
         }
-        if bad > 0 || isUnconfirmed || refusal != nil || input.lines.failure != nil { throw ExitCode.failure }
+        if bad > 0 || isUnconfirmed || refusal != nil || input.lines.failure ?? input.rejects?.failure != nil
+        {
+            throw ExitCode.failure
+        }
         if driver.isInterrupted { throw ExitCode(130) }
     }
 }
