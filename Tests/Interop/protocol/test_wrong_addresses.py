@@ -89,7 +89,8 @@ def test_a_command_goes_on_to_the_next_address_if_one_drops_packets(make_broker,
     (tmp_path / "hosts").write_text("127.0.0.1 broker1\n127.0.0.2 broker1\n")
     with private_network():
         make_broker(listeners="PLAINTEXT://127.0.0.2:9092")
-        subprocess.run(["iptables", "-AINPUT", "-d127.0.0.1", "-ptcp", "--dport", "9092", "-jDROP"], check=True)
+        rule = "-A INPUT -d 127.0.0.1 -p tcp --dport 9092 -j DROP"
+        subprocess.run(["iptables", *rule.split()], check=True)
         prefix = with_mounts(["--bind", tmp_path / "hosts", "/etc/hosts"])
         assert subprocess.run([*prefix, binary(), "topic", "list", "-b", "broker1:9092"], check=False).returncode == 0
 
