@@ -144,14 +144,20 @@ def test_transactional_ids_are_escaped(server, cli):
 @pytest.mark.parametrize(
     "command",
     [
-        "group describe", "group lag", "group delete", "group reset --to 0", "transaction describe",
-        "transaction abort", "topic create", "topic describe", "topic delete", "topic elect",
+        "group describe", "group lag", "group reset --to 0", "transaction describe",
+        "transaction abort", "topic create", "topic describe", "topic elect",
         "topic reassign --replicas 1", "topic alter K --config", "consume", "produce",
     ],
 )  # fmt: skip
 def test_an_error_is_one_line(cli, command):
-    [error] = cli(*command.split(), "cleanup.policy=" + ODD, code=int("delete" not in command), stdin="x\n")
+    [error] = cli(*command.split(), "cleanup.policy=" + ODD, code=1, stdin="x\n")
     assert r"a\r\nb \x1b[31m" in error
+
+
+@pytest.mark.parametrize("kind", ["group", "topic"])
+def test_so_is_a_warning(server, kind):
+    [warning] = lines(needletail(kind, "delete", "absent" + ODD, "--bootstrap", server.bootstrap).stderr)
+    assert warning.startswith("warning: ") and SHOWN in warning
 
 
 @pytest.mark.parametrize("command", ["start", "format", "log dump", "cluster recover"])

@@ -72,7 +72,7 @@ def test_ids_are_unique_and_found_everywhere_through_a_failover(new_cluster):
     assert metric(cluster.running[0], "broker_registry_unavailable") == 1
     with ThreadPoolExecutor(1) as pool:
         deletion = pool.submit(
-            needletail, "schema", "delete", "s0", "--version", "latest", "-b", cluster.running[0].bootstrap
+            needletail, "schema", "delete", "s0", "latest", "-b", cluster.running[0].bootstrap
         )
         time.sleep(0.5)
         cluster.start()
