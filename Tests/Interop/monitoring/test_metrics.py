@@ -206,7 +206,9 @@ def test_metrics_group_lag_and_group_reset_agree(cluster, groups):
         moves = [json.loads(line) for line in preview.splitlines()]
         assert [move["to"] - max(move["from"] or 0, 4 + move["partition"]) for move in moves] == LAGS[group]
     ages = lags(cluster, "group_lag_seconds")
-    assert all((0 < ages[key] < 600) == (lag > 0) for key, lag in expected.items()), ages
+    # Without a commit, only the records since the group joined have an age, and there are none.
+    aged = {key for key, lag in expected.items() if lag and key[1] == 0 and key[0] not in ("classic", "consumer")}
+    assert {key for key in expected if 0 < ages[key] < 600} == aged, ages
 
 
 def test_brokers_need_no_topic_acls_to_measure_lag(cluster, groups):
