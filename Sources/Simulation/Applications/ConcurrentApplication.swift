@@ -34,6 +34,8 @@ final class ConcurrentApplication: Application {
                 if skips { workload.read.processed.insert(input) }
                 session.partitions.seek(job.place, to: .offset(Offset(input.offset + (skips ? 1 : 0))))
             }
+            // As `Consumer` does at the start of each run.
+            session.partitions.changeReader()
             (records, running) = (Records(session.partitions, concurrency: Self.concurrency), [])
         }
         for _ in 0..<20 {
