@@ -10,6 +10,11 @@ import Vocabulary
 /// One task at a time reads. With ``run(_:)``, a record counts as processed when its handler returns. In a loop, it does
 /// when the same loop asks for the next one, so an operator that reads ahead, such as `buffer`, is not safe. Until then, the
 /// record is not committed automatically, and its partition does not move to another member.
+///
+/// After a log truncation, the consumer warns and reads the offsets again. Before it acts on a truncation or on a
+/// position outside the log, it takes up to 10 s to confirm that it has asked the current leader. A running consumer
+/// also reads the records that one unclean election removed and a second brought back. One that starts from a committed
+/// offset may skip them, because a commit holds only one leader epoch; it warns if the log contradicts that epoch.
 public final class Consumer: AsyncSequence, Sendable {
     /// Ends when the consumer is closed, and throws `CancellationError` when the task is cancelled.
     public struct AsyncIterator: AsyncIteratorProtocol {
@@ -341,10 +346,19 @@ public final class Consumer: AsyncSequence, Sendable {
         thread.read { $0.partitions.position(of: partition.place)?.offset }
     }
 
-    /// Continues a partition at another position. If it is not assigned yet, that happens when it is.
+    /// Continues a partition at another position.
+    ///
+    /// To make the seek apply to the partition's next owner, call ``commit()`` after it. That throws `conflict` if the
+    /// partition has moved first. If `onRebalance` repeats a seek in a moved partition, the commit stops throwing for
+    /// it, so that the event can finish. With automatic commits, the consumer logs a warning when it gives up a
+    /// partition whose seek is not committed.
+    ///
+    /// A seek in a partition that this member has never had waits for its assignment, and ``commit()`` leaves it out.
+    /// A seek may reconnect to the broker, to end the fetch in progress.
     ///
     /// With ``run(concurrency:_:)``, a handler may seek to retry or skip its record, and the caller to do so with a
-    /// failed one. Such a seek has no effect while an earlier record is to be returned again. Both records then come again.
+    /// failed one. Such a seek has no effect while an earlier record is to be returned again; both records are then
+    /// returned again. A seek past an unfinished record is committed only after that record has finished.
     public func seek(_ partition: Partition, to position: Position) throws {
         try require(
             thread.read { $0.topics.contains(partition.topic) } && partition.index >= 0,
@@ -359,7 +373,7 @@ public final class Consumer: AsyncSequence, Sendable {
     /// Returns no records of these partitions until they are resumed, also after a rebalance.
     public func pause(_ partitions: some Sequence<Partition>) { setPaused(true, partitions.map(\.place)) }
 
-    /// Continues paused partitions after their last returned record.
+    /// Continues paused partitions after their last returned record. It may reconnect, to end the fetch in progress.
     public func resume(_ partitions: some Sequence<Partition>) { setPaused(false, partitions.map(\.place)) }
 
     private func setPaused(_ isPaused: Bool, _ places: [TopicPartition]) {

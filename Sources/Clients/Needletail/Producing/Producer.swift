@@ -164,12 +164,15 @@ public final class Producer: Sendable {
     }
 
     /// Waits until all earlier records are acknowledged or have failed.
-    /// - Throws: if a record has failed that this task has submitted since its last flush. Another task's failure
-    ///   counts only if that task is not in a flush, and nobody has the record's receipt. Then one flush throws it, and so does
-    ///   each that waits for the record without having open records itself. So tasks that share a producer should use receipts.
+    ///
+    /// Tasks that share a producer should use ``send(_:)`` or receipts, which fail only for their own record. If a
+    /// record fails while its task is not in a flush, and no receipt for it is held, one flush of another task throws
+    /// the failure. So does every flush that waits for that record and has no unacknowledged records of its own.
+    /// - Throws: if a record that this task has submitted since its last flush has failed.
     public func flush() async throws { try await wait(for: startFlush()) }
 
-    /// Like ``flush()``. Prefer it to a flush in a timeout's child task, which does not own this task's records.
+    /// Like ``flush()``, with a time limit. Prefer it to a flush in a timeout's child task, which does not own this
+    /// task's records, and so can succeed after they have failed.
     /// - Throws: also `unavailable` after the timeout. The records are still retried, and a later flush reports them.
     public func flush(timeout: Duration) async throws {
         let limit: Int32 = try timeout.milliseconds(of: "timeout")
