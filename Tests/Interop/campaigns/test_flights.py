@@ -1,8 +1,8 @@
-"""The flights of 2013 through the broker; see flights.py."""
+"""The flights of 2013 through the broker; see docs/examples/flights.py."""
 
 import pytest
 
-from Interop import flights
+from examples import flights
 from Support.broker import binary
 
 
@@ -25,7 +25,7 @@ def test_flights_are_all_there_once_and_in_order(make_broker, all_flights):
 
 def test_they_can_be_written_again(broker, all_flights):
     for _ in range(2):
-        flights.create(broker.bootstrap, "again", anew=True)
+        flights.create(broker.bootstrap, "again", replace=True)
         flights.write(broker.bootstrap, "again", all_flights[:1000])
         assert "all there" in flights.check(all_flights[:1000], flights.read_by_kcat(broker.bootstrap, "again"))
 

@@ -137,7 +137,7 @@ def guide_section(heading, directory, server=None):
 def checkout(tmp_path_factory):
     """A stand-in for the root of the repository after the build."""
     directory = tmp_path_factory.mktemp("checkout")
-    (directory / "Tests").symlink_to(ROOT / "Tests")
+    (directory / "docs").symlink_to(ROOT / "docs")
     (directory / ".build-release/release").mkdir(parents=True)
     (directory / ".build-release/release/needletail").symlink_to(Path(binary()).resolve())
     yield directory

@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
-from Interop import totals
+from examples import totals
 from Support.broker import eventually, needletail
 from Support.clients import isolated_reader
 from Support.clients.librdkafka import Producer

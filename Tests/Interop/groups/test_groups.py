@@ -13,7 +13,7 @@ import kafka
 import pytest
 from confluent_kafka.admin import NewTopic
 
-from Interop import workers
+from examples import workers
 from Support.broker import eventually, needletail
 from Support.clients.aiokafka_consumer import AIOKafkaConsumer
 from Support.clients.librdkafka import AdminClient, Consumer, Producer

@@ -4,7 +4,7 @@ import threading
 
 from confluent_kafka import TopicPartition
 
-from Interop import totals
+from examples import totals
 from Support.broker import eventually
 from Support.clients.librdkafka import Producer
 

@@ -15,7 +15,7 @@ import pytest
 from confluent_kafka import KafkaException, TopicPartition
 from confluent_kafka.admin import NewTopic
 
-from Interop import totals
+from examples import totals
 from Support.broker import eventually, needletail
 from Support.clients.aiokafka_consumer import AIOKafkaConsumer
 from Support.clients.librdkafka import FREQUENT_REFRESH, AdminClient, Consumer, Producer

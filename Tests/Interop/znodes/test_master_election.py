@@ -4,14 +4,13 @@ import subprocess
 import sys
 import threading
 import time
-from pathlib import Path
 
 import pytest
 
-from Support.broker import eventually
+from Support.broker import ROOT, eventually
 from Support.clients.coordination import client
 
-PROGRAM = Path(__file__).parents[1] / "master_election.py"
+PROGRAM = ROOT / "docs/examples/master_election.py"
 TIMEOUT = 2.0
 
 
