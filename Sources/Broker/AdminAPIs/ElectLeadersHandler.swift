@@ -54,14 +54,13 @@ final class ElectLeadersHandler: AnyBrokerHandler {
             if request.topicPartitions == nil, reply.version >= 1 {
                 response.errorCode = outcome.error?.code.rawValue ?? 0
             }
-            send(
-                response, reply, by: reply.context.deadline(afterMs: request.timeoutMs),
-                waitMs: Self.handoverWaitMs)
+            let deadline: Instant = reply.context.deadline(afterMs: request.timeoutMs)
+            send(response, reply, by: min(deadline, loop.now.adding(milliseconds: Self.handoverWaitMs)))
         }
     }
 
     /// Waits for the handovers that the elections have begun.
-    private func send(_ response: Response, _ reply: Reply<Response>, by deadline: Instant, waitMs: Int64) {
+    private func send(_ response: Response, _ reply: Reply<Response>, by deadline: Instant) {
         let isHandingOver: Bool = response.replicaElectionResults.contains { topic in
             topic.partitionResult.contains {
                 let state = loop.image.partition(
@@ -69,8 +68,8 @@ final class ElectLeadersHandler: AnyBrokerHandler {
                 return $0.errorCode == 0 && state.map { $0.nextLeader != .none } == true
             }
         }
-        guard isHandingOver, waitMs > 0, loop.now < deadline else { return reply.send(response) }
-        loop.after(ms: 5) { [unowned self] in send(response, reply, by: deadline, waitMs: waitMs - 5) }
+        guard isHandingOver, loop.now < deadline else { return reply.send(response) }
+        loop.after(ms: 5) { [unowned self] in send(response, reply, by: deadline) }
     }
 
     /// Nil: all partitions.

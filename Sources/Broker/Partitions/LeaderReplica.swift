@@ -342,23 +342,16 @@ package struct LeaderReplica: Sendable {
             position: max(highWatermark, follower.report.end), logEnd: endOffset, awaitsCommit: highWatermark < endOffset && !isBelowMinimum)
     }
 
-    /// The end of the uncommitted records that this or an earlier leader may have acknowledged, or 0.
-    private var promisedEnd: Offset {
-        let end: Offset = max(acknowledgedEnd, termStart)
-        return end > highWatermark ? end : 0
-    }
-
-    /// Below the minimum ISR, followers outside it may be eligible leaders (KIP-966).
-    private func successors(running: [BrokerID]) -> [Follower] { followers.filter { $0.standing != .out || isBelowMinimum && running.contains($0.id) } }
-
     var hasCompleteFollower: Bool { followers.contains { $0.standing == .inSync && $0.report.end >= endOffset } }
 
-    func hasSuccessors(running: [BrokerID]) -> Bool { !successors(running: running).isEmpty }
+    /// Below the minimum ISR, followers outside it may be eligible leaders (KIP-966).
+    func hasSuccessors(running: [BrokerID]) -> Bool { followers.contains { $0.standing != .out || isBelowMinimum && running.contains($0.id) } }
 
-    func lagOfSuccessors(running: [BrokerID]) -> Int64 { successors(running: running).reduce(0) { $0 + max(0, promisedEnd - $1.report.end) } }
-
-    /// A replica that can be elected lacks records that may have been acknowledged with acks=1.
-    var risksAcknowledged: Bool { followers.contains { ($0.standing != .out || isBelowMinimum) && $0.report.end < promisedEnd } }
+    /// What the replicas that can be elected lack, in all, of the records that this or an earlier leader may have acknowledged.
+    var uncopiedRecords: Int64 {
+        let end: Offset = max(acknowledgedEnd, termStart)
+        return followers.reduce(0) { end > highWatermark && ($1.standing != .out || isBelowMinimum) ? $0 + max(0, end - $1.report.end) : $0 }
+    }
 
     /// How many records the slowest follower lacks.
     package var lagMax: Int64 { followers.map { max(0, endOffset - $0.report.end) }.max() ?? 0 }

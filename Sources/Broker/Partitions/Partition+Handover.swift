@@ -14,10 +14,7 @@ extension Partition {
         return withState { $0.leaderEpoch < state.leaderEpoch && !$0.isOffline }
     }
 
-    /// Also while the log is released to a move between directories.
-    package var isHandingOver: Bool {
-        withState { $0.handover != nil && (!$0.isOffline || $0.blocks.contains(.logMove)) }
-    }
+    package var isHandingOver: Bool { withState { $0.handover != nil && !$0.isGone } }
 
     /// Does nothing while a write is in progress, since that can still extend the log.
     /// - Returns: the request that completes the handover, once.
@@ -25,22 +22,18 @@ extension Partition {
         tryFiles { _ in withState { $0.advanceHandover(of: key, at: now) } }
     }
 
-    /// - Returns: the request that completes the handover of a replica whose log has never opened, once for each state.
-    package func skipHandover(in state: PartitionState) -> PartitionProposal? {
-        withState { $0.skipHandover(of: key, in: state) }
-    }
+    package var hasNeverServed: Bool { withState { $0.hasNeverServed } }
 
     /// Until the next `become`.
     package func pauseWrites() { withState { $0.blocks.set(.handover, true) } }
 
     /// Ends the writes if a follower can be elected after this broker has gone.
-    /// - Returns: how many acknowledged records such followers lack in all. A write in progress counts as one.
+    /// - Returns: a measure of what such followers lack, which stays at 1 or less while the writes continue.
     package func stopWrites(running: [BrokerID]) -> Int64 {
-        guard withState({ $0.prepareShutdown(running: running) }) else { return 0 }
-        let writes: Int64 = tryFiles { _ in true } == nil ? 1 : 0
-        return writes + withState { $0.leader?.lagOfSuccessors(running: running) ?? 0 }
+        guard withState({ $0.prepareShutdown(running: running) }) else { return min(uncopiedRecords, 1) }
+        let writesInProgress: Int64 = tryFiles { _ in true } == nil ? 1 : 0
+        return writesInProgress + uncopiedRecords
     }
 
-    /// Whether the election of another replica could lose records that were acknowledged with acks=1.
-    package var risksAcknowledgedRecords: Bool { withState { $0.leader?.risksAcknowledged == true } }
+    package var uncopiedRecords: Int64 { withState { $0.leader?.uncopiedRecords ?? 0 } }
 }

@@ -294,10 +294,7 @@ package final class Partition: Sendable {
 
     /// Whether the journal may drop the records before the mark. A truncation syncs the files.
     package func isInFiles(upTo mark: Mark) -> Bool {
-        withState {
-            if case .offline(_, _, isMoving: false) = $0.role { return true }
-            return $0.truncations > mark.truncations || $0.durable.inFiles >= mark.end
-        }
+        withState { $0.isGone || $0.truncations > mark.truncations || $0.durable.inFiles >= mark.end }
     }
 
     /// Has `loop` woken when the high watermark moves.

@@ -66,6 +66,10 @@ struct ReplicaState: Sendable {
     var isLed: Bool { isLeader && blocks.isDisjoint(with: .resigning) }
     var isSuspended: Bool { blocks.contains(.staleMetadata) }
     var isOffline: Bool { if case .offline = role { true } else { false } }
+    /// Offline, and not just for a move between directories.
+    var isGone: Bool { if case .offline(_, _, isMoving: false) = role { true } else { false } }
+    /// It was offline before it got any role, so it has acknowledged nothing.
+    var hasNeverServed: Bool { isGone && leaderEpoch == .unknown }
     var followed: BrokerID { if case .follower(let leader) = role { leader } else { .none } }
     private var isFollower: Bool { !isLeader && !isOffline }
     var inSyncCount: Int { leader?.inSyncCount ?? 0 }
@@ -270,19 +274,7 @@ struct ReplicaState: Sendable {
         {
             return step(.checked(at: now, stalled: [next]), proposingFor: key).proposal
         }
-        return isComplete
-            ? PartitionProposal(
-                partition: key, leaderEpoch: leaderEpoch, partitionEpoch: partitionEpoch, isr: []) : nil
-    }
-
-    /// A replica that was offline before it got any role has acknowledged nothing, so there is nothing to wait for.
-    mutating func skipHandover(of key: TopicIDPartition, in state: PartitionState) -> PartitionProposal? {
-        guard case .offline(_, _, isMoving: false) = role, leaderEpoch == .unknown,
-            state.partitionEpoch > partitionEpoch
-        else { return nil }
-        partitionEpoch = state.partitionEpoch
-        return PartitionProposal(
-            partition: key, leaderEpoch: state.leaderEpoch, partitionEpoch: partitionEpoch, isr: [])
+        return isComplete ? .completingHandover(of: key, leaderEpoch, partitionEpoch) : nil
     }
 
     private mutating func blockWritesForHandover() {

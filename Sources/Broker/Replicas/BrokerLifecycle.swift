@@ -141,7 +141,7 @@ package struct BrokerLifecycle {
     }
 
     private func warnOfUncopiedRecords() {
-        let risked: [Partition] = loop.schedule.partitions().filter(\.risksAcknowledgedRecords)
+        let risked: [Partition] = loop.schedule.partitions().filter { $0.uncopiedRecords > 0 }
         guard let first = risked.first else { return }
         loop.log(
             .warning,

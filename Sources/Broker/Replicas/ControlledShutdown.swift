@@ -56,10 +56,8 @@ final class ControlledShutdown {
                 partition.leadership.isLed
                 && (state?.leader != loop.nodeID || state?.nextLeader != BrokerID.none)
             // Internal topics are written with acks=all.
-            if TopicName.isInternal(partition.id.topic) { return sum + (isLeaving ? 1 : 0) }
-            // In a rolling restart, a follower can be running before this broker's metadata says so.
-            return sum + partition.stopWrites(running: running)
-                + (isLeaving || partition.risksAcknowledgedRecords ? 1 : 0)
+            let isInternal: Bool = TopicName.isInternal(partition.id.topic)
+            return sum + (isLeaving ? 1 : 0) + (isInternal ? 0 : partition.stopWrites(running: running))
         }
     }
 }

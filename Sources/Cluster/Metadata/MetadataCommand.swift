@@ -223,6 +223,10 @@ package struct PartitionProposal: Sendable {
 
     /// A proposal without members completes the handover to the partition's `nextLeader`.
     package var completesHandover: Bool { isr.isEmpty }
+
+    package static func completingHandover(of key: TopicIDPartition, _ leaderEpoch: LeaderEpoch, _ partitionEpoch: Int32) -> Self {
+        Self(partition: key, leaderEpoch: leaderEpoch, partitionEpoch: partitionEpoch, isr: [])
+    }
 }
 
 extension NewBroker {

@@ -94,9 +94,7 @@ struct ReplicaStateTests {
     mutating func `only a replica that never had a role skips its handover`(hasLed: Bool) {
         if hasLed { elect(1) }
         _ = replica.takeOffline("there is no space", .kafkaStorageError)
-        (assigned.nextLeader, assigned.partitionEpoch) = (2, assigned.partitionEpoch + 1)
-        let proposals = (0..<2).map { _ in replica.skipHandover(of: key, in: assigned) }
-        #expect(proposals.map { $0?.completesHandover } == [hasLed ? nil : true, nil])
+        #expect(replica.hasNeverServed == !hasLed)
     }
 
     @Test mutating func `writes continue while the next leader stalls, and pause when it advances`() {

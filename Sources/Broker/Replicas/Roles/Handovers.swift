@@ -21,7 +21,10 @@ struct Handovers {
     /// Call it after the replica has taken this state.
     mutating func note(_ state: PartitionState, of partition: Partition) {
         guard state.leader == loop.nodeID, state.nextLeader != .none else { return }
-        if let proposal = partition.skipHandover(in: state) { return ready.append(proposal) }
+        if partition.hasNeverServed {
+            return ready.append(
+                .completingHandover(of: partition.key, state.leaderEpoch, state.partitionEpoch))
+        }
         if running.isEmpty { nextCheck = loop.now }
         running.insert(partition.key)
     }

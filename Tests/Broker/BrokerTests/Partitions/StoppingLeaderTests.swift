@@ -21,11 +21,9 @@ struct StoppingLeaderTests {
     @Test func `it waits for a follower whose ISR change is pending`() {
         var leader = leader(isr: [])
         #expect(proposal(of: &leader, afterFollowerReaches: 10) == [2])
-        #expect(
-            leader.hasSuccessors(running: []) && leader.lagOfSuccessors(running: []) == 5
-                && leader.risksAcknowledged)
+        #expect(leader.hasSuccessors(running: []) && leader.uncopiedRecords == 5)
         _ = proposal(of: &leader, afterFollowerReaches: 15)
-        #expect(leader.lagOfSuccessors(running: []) == 0 && !leader.risksAcknowledged)
+        #expect(leader.uncopiedRecords == 0)
     }
 
     @Test func `it admits no follower`() {
