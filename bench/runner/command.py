@@ -91,17 +91,17 @@ def perform(experiment: Experiment, options: Options, arguments: dict[str, Any],
 
     print(f"## {experiment.name}\n", flush=True)
     with Run(options, Table(save if saved else None)) as run:
-        conditions, ticks = page.conditions(run, experiment, arguments), machine.cpu_ticks()
+        setup, conditions, ticks = page.setup(run), page.conditions(run, experiment, arguments), machine.cpu_ticks()
         try:
             experiment.measure(run, **arguments)
             if (steal := machine.steal_percent(ticks)) >= 1:
                 conditions += f"\nThe host took {steal:.0f}% of this virtual machine's CPU time (steal)."
             if destination and run.table.has_figures():
-                blocks = [experiment.method, run.table.markdown(for_page=True), conditions]
+                blocks = [experiment.method, run.table.markdown(for_page=True), f"{conditions}\n<!-- {setup} -->"]
                 page.rewrite(destination, experiment.name, "\n\n".join(blocks))
         finally:
             if run.table.has_figures():
-                print(f"{run.table.markdown()}\n\n{conditions}\n", flush=True)
+                print(f"{run.table.markdown()}\n\n{conditions}\n{setup}\n", flush=True)
             for failure in run.failures:
                 print(f"{experiment.name} failed: {failure}", file=sys.stderr)
     return not run.failures

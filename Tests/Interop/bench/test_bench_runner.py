@@ -29,7 +29,7 @@ def test_an_experiment_writes_its_figures_and_leaves_no_data(name, tmp_path, cap
     saved, written = tmp_path / "figures.json", tmp_path / "page.md"
     written.write_text(f"<!-- bench/run {name} -->\n<!-- end -->\n")
     words = [name, "--smoke", f"--json={saved}", f"--page={written}", f"--directory={tmp_path}"]
-    status = command.main(words + ([f"--library-check={library.PROGRAM}"] if name == "swift-library" else []))
+    status = command.main(words + ([f"--library-check={library.PROGRAM}"] if "library" in name else []))
     errors = capsys.readouterr().err
     if errors.startswith("Skipped"):
         pytest.skip(errors.strip())
@@ -103,6 +103,13 @@ def test_the_page_has_one_build_and_its_summary_has_three_rounds():
     rows = summary.table(sections)
     assert len(rows.splitlines()) == 12 and rows in text and rows in page.README.read_text()
     assert all(int(re.search(r"--rounds\s+(\d+)", sections[row.section])[1]) >= 3 for row in summary.ROWS)
+
+
+def test_the_setup_is_stated_once_unless_the_sections_differ():
+    text = PAGE.replace("stale", "<!-- Build: 1. -->").replace("kept", "<!-- Build: 1. -->")
+    assert page.setups(text) == "Build: 1.\n"
+    assert page.setups(text.replace("1.", "2.", 1)) == "For `startup`: Build: 2.\n\nFor `tls`: Build: 1.\n"
+    assert page.setups(page.PAGE.read_text()) == page.SETUPS.search(page.PAGE.read_text())[0]
 
 
 def test_the_summary_marks_the_better_median():
