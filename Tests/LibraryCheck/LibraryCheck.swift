@@ -80,6 +80,7 @@ enum LibraryCheck {
         case "leader": try await tasks.lead()
         case "bench-produce": try await Benchmark(cluster, arguments).produce()
         case "bench-consume": try await Benchmark(cluster, arguments).consume()
+        case "bench-calls": try await CallBenchmark(cluster, arguments).run()
         default: throw Mismatch(description: "unknown scenario \(scenario)")
         }
     }

@@ -64,6 +64,13 @@ class Run(ExitStack):
 
         return STEADY_ROLES if self.options.is_smoke else {}
 
+    def library_check(self, path: str) -> str:
+        """The program that calls the Swift library. By default it is beside the build."""
+        program = os.path.abspath(path or self.options.needletail.with_name("library-check"))
+        if not os.access(program, os.X_OK):
+            raise Unavailable("run `swift build -c release --product library-check`, and pass --library-check")
+        return program
+
     def pick(self, full: T, smoke: T) -> T:
         return smoke if self.options.is_smoke else full
 

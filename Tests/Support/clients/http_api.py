@@ -46,7 +46,7 @@ class API:
             with connection.getresponse() as response:
                 yield response
 
-    def send(self, method: str, path: str, body: Any = None, **query: Any) -> Response:
+    def send(self, method: str, path: str, /, body: Any = None, **query: Any) -> Response:
         with self._open(method, path, body, query) as response:
             return Response(response.status, response.headers, json.loads(response.read() or b"null"))
 

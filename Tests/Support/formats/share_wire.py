@@ -25,7 +25,7 @@ Fields = dict[str, Any]
 ACCEPT, RELEASE, REJECT, RENEW = 1, 2, 3, 4
 ERRORS = {int(code): name for code, name, *_ in map(str.split, (DIALOGUES / "errors.tsv").read_text().splitlines()[1:])}
 GROUP_RESOURCE = 32
-_messages = functools.cache(dialogue.read_messages)
+messages = functools.cache(dialogue.read_messages)
 _numbers = itertools.count()
 
 
@@ -37,14 +37,14 @@ class Client:
     """One connection. It closes with the last reference to this object."""
 
     def __init__(self, address: tuple[str, int], client_id: str = "share-wire") -> None:
-        self.connection = dialogue.Connection(address, client_id, _messages())
+        self.connection = dialogue.Connection(address, client_id, messages())
         weakref.finalize(self, self.connection.socket.close)
 
     def disconnect(self) -> None:
         self.connection.socket.close()
 
     def send(self, api: str, version: int, **fields: Any) -> None:
-        self.connection.send(api, version, _messages()[api + "Request"].encode(fields, version))
+        self.connection.send(api, version, messages()[api + "Request"].encode(fields, version))
 
     def receive(self) -> Fields:
         return self.connection.receive()[2]

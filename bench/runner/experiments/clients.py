@@ -13,7 +13,7 @@ from runner.commits import commit_offsets
 from runner.experiment import experiment
 from runner.launcher import Side
 from runner.librdkafka import PARTITIONS, Sender
-from runner.run import Run, Unavailable
+from runner.run import Run
 from runner.scenario import figures_of
 from runner.table import INTERVAL_SAMPLES_MIN, KAFKA, Figures
 from runner.target import Target
@@ -58,17 +58,14 @@ def regression(run: Run, workloads: Sequence[str] = tuple(WORKLOADS), brokers: S
                 run.table.add(f"{name}, {count} broker{'s' * (count > 1)}", figures, side_name)
 
 
-@experiment(7)
-def swift_library(run: Run, library_check: str = "", rounds: int = 3) -> None:
-    """The Swift library beside librdkafka, with one broker whose data is in memory.
+@experiment(7, {"brokers": 1})
+def swift_library(run: Run, library_check: str = "", brokers: int = 3, rounds: int = 3) -> None:
+    """The Swift library beside librdkafka. The brokers' data is in memory.
     Both clients use idempotence and verify checksums. CPU is the client's.
     """
-    program = os.path.abspath(library_check or run.options.needletail.with_name("library-check"))
-    if not os.access(program, os.X_OK):
-        raise Unavailable("run `swift build -c release --product library-check`, and pass --library-check")
-    clients = {"Swift": program, "librdkafka": librdkafka.native_client(run)}
-    target = run.start(in_memory=True)
-    for size, count in run.pick([(100, 10_000_000), (1024, 3_000_000)], [(100, 100)]):
+    clients = {"Swift": run.library_check(library_check), "librdkafka": librdkafka.native_client(run)}
+    target = run.start(brokers, in_memory=True)
+    for size, count in run.pick([(100, 10_000_000 // brokers), (1024, 3_000_000 // brokers)], [(100, 100)]):
         for name in run.alternate(list(clients), rounds):
             with target.topic(PARTITIONS) as topic:
                 for work in "produce", "consume":

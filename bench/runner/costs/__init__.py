@@ -1,0 +1,1 @@
+"""The loads of the experiments in `experiments/feature_costs.py`."""
