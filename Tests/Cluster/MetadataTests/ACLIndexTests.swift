@@ -107,6 +107,12 @@ struct ACLIndexTests {
             }
             #expect(index.all == model.acls.sorted() && index.count == model.acls.count)
             #expect((index.generation == oldIndex.generation) == (model.acls == oldModel.acls))
+            var filter = ACLFilter()
+            filter.resourceName = Model.randomACL(using: &chance).resourceName
+            for pattern: ACLFilter.Pattern in [.any, .match, .literal, .prefixed] {
+                filter.pattern = pattern
+                #expect(index.matching(filter) == model.acls.filter(filter.matches).sorted())
+            }
             for _ in 0..<8 { model.check(index, using: &chance) }
             oldModel.check(oldIndex, using: &chance)
         }

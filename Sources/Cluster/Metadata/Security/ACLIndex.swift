@@ -11,6 +11,18 @@ package struct ACLIndex: Equatable, Sendable {
         var literal: TreeDictionary<ExactText, PatternACLs> = .init()
         var prefixed: PrefixTree = PrefixTree()
         var byPrincipal: TreeDictionary<ExactText, TreeSet<ACLBinding>> = .init()
+
+        func candidates(for filter: ACLFilter) -> [ACLBinding] {
+            if let principal = filter.principal { return Array(byPrincipal[principal] ?? []) }
+            var patterns: [PatternACLs] = [anyResource]
+            if let name = filter.resourceName {
+                patterns.append(literal[name] ?? PatternACLs())
+                prefixed.visit(prefixesOf: name) { patterns.append($0) }
+            } else {
+                patterns += literal.keys.sorted().compactMap { literal[$0] } + prefixed.patterns
+            }
+            return patterns.flatMap(\.all)
+        }
     }
 
     /// In the order of `ACLResourceType.allCases`.
@@ -36,15 +48,7 @@ package struct ACLIndex: Equatable, Sendable {
     /// Sorted.
     package func matching(_ filter: ACLFilter) -> [ACLBinding] {
         if let only = filter.onlyMatch { return contains(only) ? [only] : [] }
-        var found: [ACLBinding] = []
-        for index in indexes(for: filter) {
-            let sets =
-                filter.principal.map { [index.byPrincipal[$0] ?? []] } ?? Array(index.byPrincipal.values)
-            for bindings in sets {
-                for binding in bindings where filter.matches(binding) { found.append(binding) }
-            }
-        }
-        return found.sorted()
+        return indexes(for: filter).flatMap { $0.candidates(for: filter).filter(filter.matches) }.sorted()
     }
 
     /// An upper bound of the number of ACLs that `matching` visits.

@@ -8,6 +8,11 @@ struct PatternACLs: Sendable {
 
     var isEmpty: Bool { anyPrincipal.isEmpty && byPrincipal.isEmpty }
 
+    /// Mostly sorted, since names are cheaper to sort than bindings.
+    var all: [ACLBinding] {
+        anyPrincipal.all + byPrincipal.keys.sorted().flatMap { byPrincipal[$0]?.all ?? [] }
+    }
+
     mutating func set(_ binding: ACLBinding, isPresent: Bool) {
         if binding.principal == ACLBinding.anyPrincipal {
             anyPrincipal.set(binding, isPresent: isPresent)
@@ -33,6 +38,7 @@ private struct PrincipalACLs: Sendable {
     private var byHost: TreeDictionary<HostKey, [ACLBinding]> = .init()
 
     var isEmpty: Bool { anyHost.isEmpty && byHost.isEmpty }
+    var all: [ACLBinding] { byHost.isEmpty ? anyHost : anyHost + byHost.values.joined() }
 
     mutating func set(_ binding: ACLBinding, isPresent: Bool) {
         func updated(_ list: [ACLBinding]) -> [ACLBinding] {

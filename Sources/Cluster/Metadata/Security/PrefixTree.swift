@@ -19,9 +19,15 @@ final class PrefixTree: Sendable {
         firstBytes = children.map { $0.label[0] }
     }
 
-    /// Applies the ACLs of every prefix of `name`, the name itself included.
+    var patterns: [PatternACLs] { [acls] + children.flatMap(\.patterns) }
+
     func apply(prefixesOf name: ExactText, to search: inout ACLSearch) {
-        acls.apply(to: &search)
+        visit(prefixesOf: name) { $0.apply(to: &search) }
+    }
+
+    /// Visits the ACLs of every prefix of `name`, the name itself included.
+    func visit(prefixesOf name: ExactText, _ body: (PatternACLs) -> Void) {
+        body(acls)
         if children.isEmpty { return }
         let bytes = name.text.utf8Span.span
         var node = self
@@ -33,7 +39,7 @@ final class PrefixTree: Sendable {
                 if bytes[position] != byte { return }
                 position += 1
             }
-            node.acls.apply(to: &search)
+            body(node.acls)
         }
     }
 
