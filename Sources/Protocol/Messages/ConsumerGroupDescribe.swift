@@ -77,28 +77,28 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
         self.groups = groups
     }
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ConsumerGroupDescribeResponse.throttleTimeMs")
         self.groups = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 20, "ConsumerGroupDescribeResponse.groups")
         try skipTags(frame, &at, "ConsumerGroupDescribeResponse")
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.groups, version: version, flexible: true)
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.groups, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
     }
 
-    @_optimize(none)
+    @inline(never)
     package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
         for element0 in self.groups {
             if element0.errorCode != 0 { visit(element0.errorCode) }
@@ -114,20 +114,20 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
             self.topicPartitions = topicPartitions
         }
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicPartitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 19, "ConsumerGroupDescribeResponse.Assignment.topicPartitions")
             try skipTags(frame, &at, "ConsumerGroupDescribeResponse.Assignment")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += arraySize(self.topicPartitions, version: version, flexible: true)
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeArray(self.topicPartitions, out, &at, version: version, flexible: true)
             writeUVarint(0, out, &at)
@@ -161,7 +161,7 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
             self.rebalances = rebalances
         }
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.errorCode = try readInt16(frame, &at, "ConsumerGroupDescribeResponse.groups.errorCode")
             self.errorMessage = try readNullableString(frame, &at, flexible: true, "ConsumerGroupDescribeResponse.groups.errorMessage")
@@ -184,7 +184,7 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
             }
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 15
             size += nullableStringSize(self.errorMessage, flexible: true)
@@ -198,7 +198,7 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt16(self.errorCode, out, &at)
             writeNullableString(self.errorMessage, out, &at, flexible: true)
@@ -248,7 +248,7 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
             self.memberType = memberType
         }
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.memberId = try readString(frame, &at, flexible: true, "ConsumerGroupDescribeResponse.groups.members.memberId")
             self.instanceId = try readNullableString(frame, &at, flexible: true, "ConsumerGroupDescribeResponse.groups.members.instanceId")
@@ -266,7 +266,7 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
             try skipTags(frame, &at, "ConsumerGroupDescribeResponse.groups.members")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringSize(self.memberId, flexible: true)
@@ -284,7 +284,7 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.memberId, out, &at, flexible: true)
             writeNullableString(self.instanceId, out, &at, flexible: true)
@@ -316,7 +316,7 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
             self.cause = cause
         }
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.epoch = try readInt32(frame, &at, "ConsumerGroupDescribeResponse.groups.rebalances.epoch")
             self.time = try readInt64(frame, &at, "ConsumerGroupDescribeResponse.groups.rebalances.time")
@@ -324,14 +324,14 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
             try skipTags(frame, &at, "ConsumerGroupDescribeResponse.groups.rebalances")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 13
             size += stringSize(self.cause, flexible: true)
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.epoch, out, &at)
             writeInt64(self.time, out, &at)
@@ -353,7 +353,7 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
             self.partitions = partitions
         }
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ConsumerGroupDescribeResponse.TopicPartitions.topicId")
             self.topicName = try readString(frame, &at, flexible: true, "ConsumerGroupDescribeResponse.TopicPartitions.topicName")
@@ -361,7 +361,7 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
             try skipTags(frame, &at, "ConsumerGroupDescribeResponse.TopicPartitions")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += stringSize(self.topicName, flexible: true)
@@ -369,7 +369,7 @@ package struct ConsumerGroupDescribeResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeString(self.topicName, out, &at, flexible: true)

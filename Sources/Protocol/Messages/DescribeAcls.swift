@@ -100,7 +100,7 @@ package struct DescribeAclsResponse: ResponseMessage {
         self.resources = resources
     }
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeAclsResponse.throttleTimeMs")
@@ -112,7 +112,7 @@ package struct DescribeAclsResponse: ResponseMessage {
         }
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 6
@@ -124,7 +124,7 @@ package struct DescribeAclsResponse: ResponseMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt32(self.throttleTimeMs, out, &at)
@@ -136,7 +136,7 @@ package struct DescribeAclsResponse: ResponseMessage {
         }
     }
 
-    @_optimize(none)
+    @inline(never)
     package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
         if self.errorCode != 0 { visit(self.errorCode) }
     }
@@ -156,7 +156,7 @@ package struct DescribeAclsResponse: ResponseMessage {
             self.permissionType = permissionType
         }
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.principal = try readString(frame, &at, flexible: flexible, "DescribeAclsResponse.resources.acls.principal")
@@ -168,7 +168,7 @@ package struct DescribeAclsResponse: ResponseMessage {
             }
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 2
@@ -180,7 +180,7 @@ package struct DescribeAclsResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.principal, out, &at, flexible: flexible)
@@ -208,7 +208,7 @@ package struct DescribeAclsResponse: ResponseMessage {
             self.acls = acls
         }
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.resourceType = try readInt8(frame, &at, "DescribeAclsResponse.resources.resourceType")
@@ -222,7 +222,7 @@ package struct DescribeAclsResponse: ResponseMessage {
             }
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             assert(version >= 1 || self.patternType == 3, "DescribeAclsResponse.resources.patternType would be lost")
             let flexible: Bool = version >= 2
@@ -238,7 +238,7 @@ package struct DescribeAclsResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt8(self.resourceType, out, &at)

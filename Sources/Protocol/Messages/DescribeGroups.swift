@@ -21,7 +21,7 @@ package struct DescribeGroupsRequest: RequestMessage {
         self.includeRebalances = includeRebalances
     }
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 5
         self.groups = try readStrings(frame, &at, flexible: flexible, "DescribeGroupsRequest.groups")
@@ -42,7 +42,7 @@ package struct DescribeGroupsRequest: RequestMessage {
         }
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 3 || !self.includeAuthorizedOperations, "DescribeGroupsRequest.includeAuthorizedOperations would be lost")
         let flexible: Bool = version >= 5
@@ -60,7 +60,7 @@ package struct DescribeGroupsRequest: RequestMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 5
         writeStrings(self.groups, out, &at, flexible: flexible)
@@ -94,7 +94,7 @@ package struct DescribeGroupsResponse: ResponseMessage {
         self.groups = groups
     }
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 5
         if version >= 1 {
@@ -106,7 +106,7 @@ package struct DescribeGroupsResponse: ResponseMessage {
         }
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 5
         var size: Int = 0
@@ -120,7 +120,7 @@ package struct DescribeGroupsResponse: ResponseMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 5
         if version >= 1 {
@@ -132,7 +132,7 @@ package struct DescribeGroupsResponse: ResponseMessage {
         }
     }
 
-    @_optimize(none)
+    @inline(never)
     package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
         for element0 in self.groups {
             if element0.errorCode != 0 { visit(element0.errorCode) }
@@ -164,7 +164,7 @@ package struct DescribeGroupsResponse: ResponseMessage {
             self.rebalances = rebalances
         }
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 5
             self.errorCode = try readInt16(frame, &at, "DescribeGroupsResponse.groups.errorCode")
@@ -193,7 +193,7 @@ package struct DescribeGroupsResponse: ResponseMessage {
             }
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             assert(version >= 6 || self.errorMessage == nil, "DescribeGroupsResponse.groups.errorMessage would be lost")
             assert(version >= 3 || self.authorizedOperations == -2147483648, "DescribeGroupsResponse.groups.authorizedOperations would be lost")
@@ -219,7 +219,7 @@ package struct DescribeGroupsResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 5
             writeInt16(self.errorCode, out, &at)
@@ -265,7 +265,7 @@ package struct DescribeGroupsResponse: ResponseMessage {
             self.memberAssignment = memberAssignment
         }
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 5
             self.memberId = try readString(frame, &at, flexible: flexible, "DescribeGroupsResponse.groups.members.memberId")
@@ -281,7 +281,7 @@ package struct DescribeGroupsResponse: ResponseMessage {
             }
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 5
             var size: Int = 0
@@ -299,7 +299,7 @@ package struct DescribeGroupsResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 5
             writeString(self.memberId, out, &at, flexible: flexible)
@@ -329,7 +329,7 @@ package struct DescribeGroupsResponse: ResponseMessage {
             self.cause = cause
         }
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.epoch = try readInt32(frame, &at, "DescribeGroupsResponse.groups.rebalances.epoch")
             self.time = try readInt64(frame, &at, "DescribeGroupsResponse.groups.rebalances.time")
@@ -337,14 +337,14 @@ package struct DescribeGroupsResponse: ResponseMessage {
             try skipTags(frame, &at, "DescribeGroupsResponse.groups.rebalances")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 13
             size += stringSize(self.cause, flexible: true)
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.epoch, out, &at)
             writeInt64(self.time, out, &at)

@@ -21,7 +21,7 @@ package struct FindCoordinatorRequest: RequestMessage {
         self.coordinatorKeys = coordinatorKeys
     }
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         if version <= 3 {
@@ -38,7 +38,7 @@ package struct FindCoordinatorRequest: RequestMessage {
         }
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version <= 3 || self.key.isEmpty, "FindCoordinatorRequest.key would be lost")
         assert(version >= 1 || self.keyType == 0, "FindCoordinatorRequest.keyType would be lost")
@@ -60,7 +60,7 @@ package struct FindCoordinatorRequest: RequestMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         if version <= 3 {
@@ -103,7 +103,7 @@ package struct FindCoordinatorResponse: ResponseMessage {
         self.coordinators = coordinators
     }
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         if version >= 1 {
@@ -128,7 +128,7 @@ package struct FindCoordinatorResponse: ResponseMessage {
         }
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version <= 3 || self.errorCode == 0, "FindCoordinatorResponse.errorCode would be lost")
         assert(version <= 3 || self.nodeId == 0, "FindCoordinatorResponse.nodeId would be lost")
@@ -159,7 +159,7 @@ package struct FindCoordinatorResponse: ResponseMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         if version >= 1 {
@@ -184,7 +184,7 @@ package struct FindCoordinatorResponse: ResponseMessage {
         }
     }
 
-    @_optimize(none)
+    @inline(never)
     package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
         if version <= 3 {
             if self.errorCode != 0 { visit(self.errorCode) }
@@ -215,7 +215,7 @@ package struct FindCoordinatorResponse: ResponseMessage {
             self.errorMessage = errorMessage
         }
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.key = try readString(frame, &at, flexible: true, "FindCoordinatorResponse.coordinators.key")
             self.nodeId = try readInt32(frame, &at, "FindCoordinatorResponse.coordinators.nodeId")
@@ -226,7 +226,7 @@ package struct FindCoordinatorResponse: ResponseMessage {
             try skipTags(frame, &at, "FindCoordinatorResponse.coordinators")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 11
             size += stringSize(self.key, flexible: true)
@@ -235,7 +235,7 @@ package struct FindCoordinatorResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.key, out, &at, flexible: true)
             writeInt32(self.nodeId, out, &at)

@@ -83,7 +83,7 @@ package struct ListGroupsResponse: ResponseMessage {
         self.groups = groups
     }
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         if version >= 1 {
@@ -96,7 +96,7 @@ package struct ListGroupsResponse: ResponseMessage {
         }
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 3
         var size: Int = 2
@@ -110,7 +110,7 @@ package struct ListGroupsResponse: ResponseMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         if version >= 1 {
@@ -123,7 +123,7 @@ package struct ListGroupsResponse: ResponseMessage {
         }
     }
 
-    @_optimize(none)
+    @inline(never)
     package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
         if self.errorCode != 0 { visit(self.errorCode) }
     }
@@ -143,7 +143,7 @@ package struct ListGroupsResponse: ResponseMessage {
             self.groupType = groupType
         }
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
             self.groupId = try readString(frame, &at, flexible: flexible, "ListGroupsResponse.groups.groupId")
@@ -159,7 +159,7 @@ package struct ListGroupsResponse: ResponseMessage {
             }
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 3
             var size: Int = 0
@@ -177,7 +177,7 @@ package struct ListGroupsResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 3
             writeString(self.groupId, out, &at, flexible: flexible)

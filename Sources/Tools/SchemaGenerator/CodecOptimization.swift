@@ -9,10 +9,11 @@ enum CodecOptimization {
         "SharePage", "ShareQueue",
     ]
 
-    /// Responses that monitoring tools request for all topics at once, and that an event loop encodes.
+    /// What monitoring tools request for all topics, groups or ACLs at once, and an event loop encodes.
     private static let large: [String] = [
         "DescribeConfigsResponse", "DescribeLogDirsResponse", "DescribeTopicPartitionsResponse",
-        "DescribeLoadResponse",
+        "DescribeLoadResponse", "ListGroupsResponse", "DescribeGroups", "ConsumerGroupDescribeResponse",
+        "FindCoordinator", "DescribeAclsResponse",
     ]
 
     static func attribute(forMessage name: String) -> String {
