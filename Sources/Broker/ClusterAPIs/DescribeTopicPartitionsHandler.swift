@@ -85,16 +85,16 @@ final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
         _ state: TopicState, _ indexes: Range<Int32>, in view: ClusterView, withElections: Bool
     ) -> TopicResult {
         var topic = TopicResult(name: state.name, topicId: state.id, isInternal: state.isInternal)
+        let partitions: TopicPartitions = view.image.partitions.states(of: state.id)
+        let isReported: Bool = view.image.reportsEligibleLeaders
         topic.partitions = indexes.map { index in
-            guard let partition = view.image.partition(state.id, index) else {
-                invariantFailed("\(state.name)-\(index) of \(state.partitionCount) is missing")
-            }
+            let partition: PartitionState = partitions[Int(index)]
             let (error, leader) = view.leader(of: partition)
             var result = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponsePartition(
                 errorCode: error.rawValue, partitionIndex: index, leaderId: leader.value,
                 leaderEpoch: partition.leaderEpoch.value, replicaNodes: partition.replicas.map(\.value),
                 isrNodes: view.isr(of: partition))
-            let (isReported, last) = (view.image.reportsEligibleLeaders, partition.lastKnownLeader)
+            let last: BrokerID = partition.lastKnownLeader
             result.eligibleLeaderReplicas = isReported ? partition.eligibleLeaders.map(\.value) : []
             result.lastKnownElr = isReported && last != .none ? [last.value] : []
             result.offlineReplicas = view.offlineReplicas(of: partition)

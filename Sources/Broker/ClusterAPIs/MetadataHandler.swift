@@ -200,7 +200,9 @@ final class MetadataHandler: AnyBrokerHandler {
     {
         var topic = MetadataResponse.MetadataResponseTopic(
             name: state.name, topicId: state.id, isInternal: state.isInternal)
-        topic.partitions = view.image.partitions.states(of: state.id).enumerated().map { index, partition in
+        let partitions: TopicPartitions = view.image.partitions.states(of: state.id)
+        topic.partitions = (0..<partitions.endIndex).map { index in
+            let partition: PartitionState = partitions[index]
             let (error, leader) = view.leader(of: partition)
             return MetadataResponse.MetadataResponsePartition(
                 errorCode: error.rawValue, partitionIndex: Int32(index), leaderId: leader.value,

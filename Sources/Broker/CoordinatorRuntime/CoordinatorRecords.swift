@@ -6,6 +6,11 @@ import Vocabulary
 extension [CoordinatorRecord] {
     private static var batchBytes: Int { 512 << 10 }
 
+    /// The groups or transactional ids that they are about. A run of records for one of them gives one name.
+    var names: [String] {
+        indices.filter { $0 == 0 || !self[$0].hasName(of: self[$0 - 1]) }.map { self[$0].name }
+    }
+
     /// The records of a producer's transaction get their own batches.
     func batches(at now: Timestamp) -> [OwnedBatch] {
         var batches: [OwnedBatch] = []

@@ -125,7 +125,9 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine>: LoopService
     @discardableResult
     package func prepare(_ shard: Shard) -> Shard {
         shard.machine.turn(to: loop.turn.now)
-        if shard.machine.image.lastOffset != loop.topology.image.lastOffset {
+        // Reading the machine's image would copy all of it.
+        if shard.topologyVersion != loop.topology.version {
+            shard.topologyVersion = loop.topology.version
             shard.machine.image = loop.topology.image
         }
         return shard
@@ -144,7 +146,7 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine>: LoopService
         guard isCurrent(shard) else { return }
         let records = shard.machine.takeRecords()
         if !records.isEmpty {
-            let (batches, keys) = (records.batches(at: loop.turn.now.timestamp), records.map(\.name))
+            let (batches, keys) = (records.batches(at: loop.turn.now.timestamp), records.names)
             let append = QueuedAppend(in: shard.epoch, timeoutMs: Self.appendTimeoutMs) {
                 shard.log.isCurrent ? batches : []
             } completion: { [unowned self] appended in

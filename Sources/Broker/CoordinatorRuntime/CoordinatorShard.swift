@@ -8,6 +8,8 @@ package final class CoordinatorShard<Machine: CoordinatorMachine> {
     package let machine: Machine
     let log: ShardLog
     var isLoaded: Bool = false
+    /// That of the machine's image.
+    var topologyVersion: UInt64?
     /// The partition was not writable when the machine's timers were due.
     var isStalled: Bool = false
 

@@ -36,6 +36,13 @@ package struct CoordinatorRecord: Sendable, Equatable {
         return (try? readString(key.span.bytes, &at, flexible: false, "name")) ?? ""
     }
 
+    /// Like comparing `name`, without making strings.
+    package func hasName(of other: CoordinatorRecord) -> Bool {
+        var at: Int = 2
+        guard let count = try? readInt16(key.span.bytes, &at, "name"), count >= 0 else { return false }
+        return other.key.dropFirst(2).starts(with: key.dropFirst(2).prefix(2 + Int(count)))
+    }
+
     private static func encode(_ message: some VersionedMessage, version: Int16, prefix: Int16) -> [UInt8] {
         let size = 2 + message.size(version: version)
         return [UInt8](unsafeUninitializedCapacity: size) { buffer, count in

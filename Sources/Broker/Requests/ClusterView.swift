@@ -12,6 +12,10 @@ package final class ClusterView {
     package let listener: String
     /// An HTTP client never connects to the brokers, so a broker with any address counts as reachable.
     private let acceptsAnyListener: Bool
+    /// The unfenced brokers. Reading each replica's from the image would copy its whole registration.
+    private lazy var running: [BrokerID: (isReachable: Bool, directories: [UUID128])] = image.brokers.values.reduce(into: [:]) {
+        if !$1.isFenced { $0[$1.id] = (address(of: $1) != nil, $1.directories) }
+    }
 
     package init(topology: Topology, config: BrokerConfig, clusterID: String, listener: String, acceptsAnyListener: Bool = false) {
         self.acceptsAnyListener = acceptsAnyListener
@@ -21,7 +25,7 @@ package final class ClusterView {
         self.listener = listener
     }
 
-    package var image: ClusterImage { topology.image }
+    package var image: ClusterImage { _read { yield topology.image } }
 
     /// Configurations in force on this broker.
     package var configs: EffectiveConfigs {
@@ -49,18 +53,12 @@ package final class ClusterView {
     package var controllerID: BrokerID { isReachable(topology.controller) ? topology.controller : config.nodeID }
 
     /// Whether clients of this listener can reach a broker.
-    package func isReachable(_ id: BrokerID) -> Bool {
-        guard let broker = image.brokers[id], !broker.isFenced else { return false }
-        return address(of: broker) != nil
-    }
+    package func isReachable(_ id: BrokerID) -> Bool { running[id]?.isReachable == true }
 
     /// What of a partition its leader's clients must know.
     package func leader(of partition: PartitionState) -> (error: ErrorCode, leader: BrokerID) {
-        if partition.leader == .none || image.brokers[partition.leader]?.isFenced ?? true {
-            return (.leaderNotAvailable, .none)
-        }
-        if !isReachable(partition.leader) { return (.listenerNotFound, .none) }
-        return (.none, partition.leader)
+        guard let isReachable = running[partition.leader]?.isReachable else { return (.leaderNotAvailable, .none) }
+        return isReachable ? (.none, partition.leader) : (.listenerNotFound, .none)
     }
 
     /// Before KIP-966, the last leader stayed in the ISR of an offline partition.
@@ -74,7 +72,7 @@ package final class ClusterView {
     /// Replicas that do not run: their broker is away, or the directory they lie in.
     package func offlineReplicas(of partition: PartitionState) -> [Int32] {
         zip(partition.replicas, partition.directories).compactMap { id, directory in
-            guard let broker = image.brokers[id], !broker.isFenced else { return id.value }
+            guard let broker = running[id] else { return id.value }
             if directory == ReplicaDirectory.lost || directory == ReplicaDirectory.emptied { return id.value }
             if directory == ReplicaDirectory.unassigned || directory == ReplicaDirectory.migrating {
                 return nil

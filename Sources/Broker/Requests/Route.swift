@@ -105,16 +105,18 @@ package struct Route<Request: RequestMessage> {
         guard destinations.contains(where: { $0 != destinations[0] }) else { return }
         let groups = Destination.positions(in: destinations)
         split = Split(groups.map { ($0.destination, part($0.positions)) }) { responses, failed in
-            var results = [Result?](repeating: nil, count: destinations.count)
+            var found: [Result] = []
+            var sources = [Int](repeating: -1, count: destinations.count)
+            found.reserveCapacity(destinations.count)
             for (group, var response) in zip(groups, responses) {
-                var found: [Result] = []
+                let first: Int = found.count
                 visitResults(&response) { found.append($0) }
-                guard found.count == group.positions.count else { continue }
-                for (position, result) in zip(group.positions, found) { results[position] = result }
+                guard found.count - first == group.positions.count else { continue }
+                for (offset, position) in group.positions.enumerated() { sources[position] = first + offset }
             }
             var merged = failed()
-            var next = results.makeIterator()
-            visitResults(&merged) { if case let result?? = next.next() { $0 = result } }
+            var next = sources.makeIterator()
+            visitResults(&merged) { if let source = next.next(), source >= 0 { swap(&$0, &found[source]) } }
             return merged
         }
     }
@@ -131,7 +133,10 @@ package struct Route<Request: RequestMessage> {
             part[keyPath: items] = positions.map { all[$0] }
             return part
         } visitResults: { (response: inout Response, visit: (inout Result) -> Void) in
-            for index in response[keyPath: results].indices { visit(&response[keyPath: results][index]) }
+            // A key path is interpreted at each use.
+            var all: [Result] = exchange(&response[keyPath: results], with: [])
+            for index in all.indices { visit(&all[index]) }
+            response[keyPath: results] = all
         }
     }
 
@@ -191,16 +196,23 @@ extension Destination {
     package static func positions(in destinations: [Destination]) -> [(
         destination: Destination, positions: [Int]
     )] {
-        let groups = Dictionary(grouping: destinations.indices) { destinations[$0] }
-        return groups.keys.sorted().map { ($0, groups[$0]!) }
+        // There are only as many as loops and brokers, so a search beats hashing.
+        var groups: [(destination: Destination, positions: [Int])] = []
+        for (position, destination) in destinations.enumerated() {
+            let index: Int = groups.firstIndex { $0.destination == destination } ?? groups.count
+            if index == groups.count { groups.append((destination, [])) }
+            groups[index].positions.append(position)
+        }
+        return groups.sorted { $0.destination < $1.destination }
     }
 }
 
 extension Array {
     /// The first element for each name. A client that names a group a thousand times gets one result.
+    @_specialize(where Element == String)
     package func uniqued(by name: (Element) -> String) -> [Element] {
         if count < 2 { return self }
-        var seen: Set<ExactText> = []
+        var seen = Set<ExactText>(minimumCapacity: count)
         return filter { seen.insert(name($0).exact).inserted }
     }
 }

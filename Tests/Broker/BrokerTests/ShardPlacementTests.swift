@@ -141,7 +141,9 @@ struct ShardPlacementTests {
     @Test func `listing and deletion cover all loops`() throws {
         let client = harness.connect(loop: 1)
         try commitEverywhere(from: client)
-        #expect(try harness.ask(ListGroupsRequest(), from: client).groups.map(\.groupId) == groups.sorted())
+        #expect(
+            try harness.ask(ListGroupsRequest(), from: client).groups.map(\.groupId).sorted()
+                == groups.sorted())
         var delete = DeleteGroupsRequest()
         delete.groupsNames = Array(groups.dropFirst())
         #expect(try harness.ask(delete, from: client).results.map(\.errorCode) == [0, 0, 0, 0, 0])

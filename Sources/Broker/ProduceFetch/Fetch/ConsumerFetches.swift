@@ -71,6 +71,8 @@ struct ConsumerFetches {
                     EmptyBatches.hide(inLocal: &found.parts[found.parts.count - 1], of: wait)
                 }
             } else if !hasMore {
+                // A full response has every partition, and would read this one again.
+                if !wait.isIncremental { found.parts.append(FetchFound.Part(slot: slot, read: read)) }
                 continue
             }
             if slice != nil { found.served.append(slot) }

@@ -31,6 +31,8 @@ package struct CommittedOffset: Sendable, Equatable {
             expiresAt: value.expireTimestamp >= 0 ? Timestamp(milliseconds: value.expireTimestamp) : nil, topicID: value.topicId)
     }
 
+    func isOf(_ topic: TopicID) -> Bool { topicID == .zero || topicID == topic }
+
     /// Version 1 alone can say when it expires, and 4 of which topic it is.
     func record(_ group: String, _ topic: String, _ partition: Int32) -> CoordinatorRecord {
         var value = OffsetCommitValue(

@@ -53,11 +53,11 @@ extension GroupShard {
     private func validOffsets(of group: ExactText) -> [ExactText: [Int32: Offset]] {
         var valid: [ExactText: [Int32: Offset]] = [:]
         for (topic, partitions) in offsets[group.text] {
-            guard let id = image.topic(named: topic.text)?.id,
+            guard let id = image.topicIDs[topic],
                 abandonmentTime(of: group.text, in: topic.text) == nil
             else { continue }
             let current = partitions.compactMapValues {
-                $0.offset >= 0 && ($0.topicID == .zero || $0.topicID == id) ? Offset($0.offset) : nil
+                $0.offset >= 0 && $0.isOf(id) ? Offset($0.offset) : nil
             }
             if !current.isEmpty { valid[topic] = current }
         }

@@ -17,7 +17,7 @@ extension GroupShard {
 
     package var count: Int { table.count }
 
-    package func list() -> [ListGroupsResponse.ListedGroup] { table.unsorted.map { $0.listed } }
+    package func list() -> [ListGroupsResponse.ListedGroup] { table.sorted.map { $0.listed } }
 
     /// Why a group was rebalanced lately, the first one first.
     package func rebalances(of id: String) -> [Rebalance] { desk.history[id] ?? [] }

@@ -11,7 +11,7 @@ extension GroupShard {
         let check = commitCheck(for: request, version: version, isTransactional: producer != nil)
         var answer = OffsetCommitResponse()
         // The last valid entry of a partition counts, as in Kafka. Going backwards writes no record for the others.
-        var stored: Set<TopicIDPartition> = []
+        var stored = Set<TopicIDPartition>(minimumCapacity: request.topics.first?.partitions.count ?? 0)
         answer.topics = request.topics.reversed().map { wanted in
             var topic = OffsetCommitResponse.OffsetCommitResponseTopic(
                 name: wanted.name, topicId: wanted.topicId)
@@ -40,6 +40,7 @@ extension GroupShard {
             topic.partitions.reverse()
             return topic
         }
+        if !stored.isEmpty { beginToStore(in: request.groupId.exact) }
         answer.topics.reverse()
         return answer
     }
@@ -77,8 +78,7 @@ extension GroupShard {
         let committed = CommittedOffset(
             offset: part.committedOffset, leaderEpoch: part.committedLeaderEpoch, metadata: part.committedMetadata ?? "", committedAt: now,
             expiresAt: request.retentionTimeMs < 0 ? nil : Timestamp(milliseconds: now.milliseconds + min(request.retentionTimeMs, .max / 2)), topicID: id)
-        let place = OffsetPlace(group: request.groupId, topic: topic, partition: part.partitionIndex)
-        store(committed, at: place, by: producer)
+        offsets.store(committed, at: OffsetPlace(group: request.groupId, topic: topic, partition: part.partitionIndex), by: producer)
         var record = committed.record(request.groupId, topic, part.partitionIndex)
         record.producer = producer
         desk.records.append(record)
@@ -136,8 +136,7 @@ extension GroupShard {
     }
 
     func isCurrent(_ offset: CommittedOffset, _ topic: String) -> Bool {
-        guard let id = image.topic(named: topic)?.id else { return false }
-        return offset.topicID == .zero || offset.topicID == id
+        image.topicIDs[topic].map(offset.isOf) ?? false
     }
 
     /// - Parameter requireStable: none that a transaction may be about to replace.
@@ -181,7 +180,7 @@ extension GroupShard {
                     one.errorCode = ErrorCode.unstableOffsetCommit.rawValue
                     return one
                 }
-                guard let found = known?[partition], let current, found.topicID == .zero || found.topicID == current else { return one }
+                guard let found = known?[partition], let current, found.isOf(current) else { return one }
                 (one.committedOffset, one.committedLeaderEpoch, one.metadata) = (found.offset, found.leaderEpoch, found.metadata)
                 return one
             }
@@ -197,10 +196,11 @@ extension GroupShard {
     private func allTopics(of group: String) -> [OffsetFetchRequest.OffsetFetchRequestTopics] {
         offsets[group].sorted { $0.key < $1.key }.compactMap { key, partitions in
             let name = key.text
-            let current = partitions.filter { isCurrent($0.value, name) }
-            guard !current.isEmpty, let id = image.topic(named: name)?.id else { return nil }
-            return OffsetFetchRequest.OffsetFetchRequestTopics(
-                name: name, topicId: id, partitionIndexes: current.keys.sorted())
+            guard let id = image.topicIDs[name] else { return nil }
+            // ContiguousArray has the standard library's sort, which is specialized for integers.
+            var current = ContiguousArray(partitions.lazy.filter { $0.value.isOf(id) }.map(\.key))
+            current.sort()
+            return current.isEmpty ? nil : .init(name: name, topicId: id, partitionIndexes: Array(current))
         }
     }
 

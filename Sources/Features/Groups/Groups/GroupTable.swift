@@ -3,18 +3,27 @@ import Vocabulary
 /// The groups of one shard. An id names one group, of one type.
 final class GroupTable {
     private let desk: GroupDesk
-    private var groups: [ExactText: any Group] = [:]
+    private var groups: [ExactText: any Group] = [:] { didSet { order = nil } }
+    /// Kept for ListGroups, which monitoring tools repeat while the set of groups rarely changes.
+    private var order: [any Group]?
 
     init(_ desk: GroupDesk) { self.desk = desk }
 
     var count: Int { groups.count }
-    var unsorted: [any Group] { Array(groups.values) }
-    var sorted: [any Group] { groups.sorted { $0.key < $1.key }.map(\.value) }
+
+    var sorted: [any Group] {
+        if let order { return order }
+        order = groups.sorted { $0.key < $1.key }.map(\.value)
+        return order ?? []
+    }
 
     subscript(id: String) -> (any Group)? { groups[id] }
 
     /// Nil for a group of another type.
-    subscript<Kind: Group>(id: String, as _: Kind.Type) -> Kind? { groups[id] as? Kind }
+    subscript<Kind: Group>(id: String, as _: Kind.Type) -> Kind? {
+        // Each type has one class, and a dynamic cast costs several times the look-up.
+        groups[id].flatMap { $0.type == Kind.type ? unsafeDowncast($0, to: Kind.self) : nil }
+    }
 
     func existing<Kind: Group>(_ id: String, as _: Kind.Type) throws(GroupRefusal) -> Kind {
         if let group = self[id, as: Kind.self] { return group }

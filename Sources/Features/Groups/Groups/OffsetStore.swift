@@ -30,6 +30,7 @@ struct OffsetStore {
 
     /// Whether one with so much metadata may be stored there.
     func hasRoom(for metadataBytes: Int, at place: OffsetPlace, by producer: CoordinatorRecord.Producer?, in bytesMax: Int) -> Bool {
+        if memory.total.hasRoom(of: bytesMax, isNew: true) { return true }
         let last = if let producer { pending.offset(at: place, by: producer.id) } else { self[place] }
         // Who goes on as before is never refused.
         if let last, metadataBytes <= max(last.metadata.utf8.count, Self.smallBytes) { return true }
@@ -74,9 +75,10 @@ struct OffsetStore {
     }
 
     private mutating func put(_ offset: CommittedOffset, at place: OffsetPlace) {
-        if committed[place.group] == nil { memory.add(Self.groupBytes + place.group.text.utf8.count) }
+        let groupCount = committed.count
         let last = committed[place.group, default: [:]][place.topic, default: [:]].updateValue(offset, forKey: place.partition)
-        memory.add(Self.size(offset) - Self.size(last))
+        let groupBytes = committed.count > groupCount ? Self.groupBytes + place.group.text.utf8.count : 0
+        if groupBytes + Self.size(offset) != Self.size(last) { memory.add(groupBytes + Self.size(offset) - Self.size(last)) }
     }
 
     private static func size(_ offset: CommittedOffset?) -> Int { offset.map { offsetBytes + $0.metadata.utf8.count } ?? 0 }

@@ -55,7 +55,7 @@ struct AccessDetailTests {
         try broker.allow("u", .cluster(.create), .cluster(.delete), .cluster(.alter))
         #expect(try broker.errors(BrokerHarness.creation(of: "c", 1), version: 4, as: "u").isEmpty)
         #expect(try deletion(name: "c", as: "u").errorCode == 0)
-        #expect(try broker.ask(ListGroupsRequest(), as: "u").groups.map(\.groupId) == ["a", "b"])
+        #expect(try broker.ask(ListGroupsRequest(), as: "u").groups.map(\.groupId).sorted() == ["a", "b"])
         #expect(try broker.errors(AccessRule.abortion, as: "u").isEmpty)
         try broker.allow("follower", .clusterAction)
         var epochs = OffsetForLeaderEpochRequest()

@@ -46,7 +46,7 @@ struct CoordinatorForwardingTests {
             makeOffsetFetch(groups.reversed()), version: 9, to: broker, from: client)
         #expect(fetched.offsets == [2, 1, 0])
         let listed = try cluster.ask(ListGroupsRequest(), to: broker, from: client)
-        #expect(listed.groups.map(\.groupId) == groups.sorted())
+        #expect(listed.groups.map(\.groupId).sorted() == groups.sorted())
     }
 
     @Test func `a client that names its broker gets only that broker's groups`() throws {

@@ -13,14 +13,14 @@ struct ListGroupsHandler: APIHandler {
     static func accesses(of request: ListGroupsRequest, version: Int16) -> [Access] { [] }
 
     static func route(_ request: ListGroupsRequest, with router: Router) -> Route<ListGroupsRequest> {
-        Route(parts: router.allCoordinators(.group).map { ($0, request) }, .toCoordinator) { merged, part in
+        let places: [Destination] = router.allCoordinators(.group)
+        let route: Route = Route(parts: places.map { ($0, request) }, .toCoordinator) { merged, part in
             if merged.errorCode == 0 { merged.errorCode = part.errorCode }
             merged.groups += part.groups
         }
-        .afterMerge { response in
-            // A shard that is moving can be listed by two brokers.
-            response.groups = response.groups.uniqued { $0.groupId }.sorted(by: isOrdered)
-        }
+        // A shard that is moving can be listed by two brokers.
+        return router.isBrokerAmbiguous
+            ? route.afterMerge { $0.groups = $0.groups.uniqued { $0.groupId } } : route
     }
 
     func handle(_ request: ListGroupsRequest, _ reply: Reply<ListGroupsResponse>) {
@@ -29,24 +29,14 @@ struct ListGroupsHandler: APIHandler {
         let (shards, isComplete) = groups.runtime.loadedShards()
         var response = ListGroupsResponse()
         if !isComplete { response.errorCode = ErrorCode.coordinatorLoadInProgress.rawValue }
-        for shard in shards {
-            response.groups += shard.machine.list().filter {
-                (states.isEmpty || states.contains($0.groupState.lowercased()))
-                    && (types.isEmpty || types.contains($0.groupType.lowercased()))
-            }
-        }
+        for shard in shards { response.groups += shard.machine.list() }
+        if !states.isEmpty { response.groups.removeAll { !states.contains($0.groupState.lowercased()) } }
+        if !types.isEmpty { response.groups.removeAll { !types.contains($0.groupType) } }
         let permissions = groups.permissions(for: reply.context)
         if !permissions.allows(Access(.describe, .cluster)) {
             response.groups.removeAll { !permissions.allows(Access(.describe, group: $0.groupId)) }
         }
-        response.groups.sort(by: Self.isOrdered)
         groups.runtime.respond(reply, response, after: shards.map(\.wholeState))
-    }
-
-    private static func isOrdered(
-        _ first: ListGroupsResponse.ListedGroup, _ second: ListGroupsResponse.ListedGroup
-    ) -> Bool {
-        first.groupId.exact < second.groupId.exact
     }
 }
 
