@@ -158,6 +158,13 @@ def test_a_search_fills_its_page_without_reading_other_partitions_to_their_end(c
     assert page["scannedRecords"] < 3000
 
 
+def test_a_search_finds_text_that_json_has_escaped(cluster, api, topic):
+    values = ["M\u00fcller \U0001f600", r"M\u00fcller \ud83d\ude00", r"M\u00FCller \uD83D\uDE00"]
+    cluster.create(topic)
+    cluster.write(topic, {0: [value.encode() for value in [*values, "Muller"]]})
+    assert [item["value"] for item in api.items(f"topics/{topic}/records", search=values[0])] == values
+
+
 def test_a_record_that_decompresses_to_a_huge_one_is_truncated(cluster, api, topic):
     cluster.create(topic, [[1, 2, 3]])
     producer = Producer(cluster.client_config({"compression.type": "zstd", "message.max.bytes": 100 << 20}))
