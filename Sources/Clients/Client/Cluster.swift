@@ -173,6 +173,12 @@ package struct Cluster: Sendable {
     /// The picture is old: ask again, at the soonest after the backoff.
     package mutating func refresh() { metadata.isWanted = true }
 
+    /// For a caller that waits for the answer. The backoff grows while any followed topic is missing, and must not delay it.
+    package mutating func refreshSoon(at now: Instant) {
+        metadata.isWanted = true
+        metadata.notBefore = min(metadata.notBefore, now.adding(milliseconds: settings.backoffMinMs))
+    }
+
     /// Sends the call, or keeps it until the connection is there. Tokens of the caller's are 0 and up.
     package mutating func send(_ call: any ClientCall, to target: Target, token: Int, at now: Instant) {
         let timeoutMs: Int64 = max(settings.requestTimeoutMs, hasUnconfirmedSends ? settings.confirmationTimeoutMs : 0)
