@@ -44,8 +44,27 @@ def test_bad_rows_are_named_by_their_line_and_kept_with_the_header(cli, topic, t
 
 
 def test_a_spreadsheets_empty_rows_and_last_column_are_left_out(cli, topic):
-    cli("produce", topic, "-f", "csv", stdin="a; b;\r\n1;2;\r\n;;\r\n")
+    cli("produce", topic, "-f", "csv", stdin="a; b;;\r\n1;2;;\r\n;;;\r\n")
     assert contents(cli, topic) == [(None, '{"a":"1","b":"2"}', [])]
+
+
+@pytest.mark.parametrize("text", ['\ufeff"a\nb",c\n1,2\n', 'c;"a\nb"\n2;1\n'])
+def test_a_columns_name_can_have_a_line_break(cli, topic, text):
+    cli("produce", topic, "-f", "csv", stdin=text)
+    assert [json.loads(value) for _, value, _ in contents(cli, topic)] == [{"a\nb": "1", "c": "2"}]
+
+
+def test_only_an_unquoted_empty_field_is_null(cli, topic):
+    cli("produce", topic, "-f", "csv", "--null", "", stdin='a,b,c\n1,,""\n')
+    assert contents(cli, topic) == [(None, '{"a":"1","b":null,"c":""}', [])]
+
+
+@pytest.mark.parametrize(("rows", "cause"), [
+    ("\ufeffid,n", "repeats the header"), (",2", "field id is empty"), ('"2,2\n3,3\n4,4', "the next 2 lines")])
+def test_rows_that_would_become_wrong_records_are_refused(cli, topic, rows, cause):
+    errors = cli("produce", topic, "-f", "csv", "--key-field", "id", stdin=f"id,n\n1,1\n{rows}\n", code=1).stderr
+    assert "line 3: " in errors and cause in errors
+    assert [key for key, _, _ in contents(cli, topic)] == ["1"]
 
 
 @pytest.mark.parametrize("text", ["a,a\n1,2\n", "a,b;c\n1,2;3\n", "a,b\r1,2\r", "sep=;\na;b\n"])

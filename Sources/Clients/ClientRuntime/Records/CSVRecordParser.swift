@@ -27,18 +27,29 @@ package final class CSVRecordParser: RecordParser {
             }
             return nil
         }
-        let fields: [String] = try csv.fields(of: line)
+        if header?.elementsEqual(line.withoutByteOrderMark) == true {
+            throw LineProblem("this row repeats the header; send one file at a time")
+        }
+        let fields: [String?] = try csv.nullableFields(of: line)
         // Spreadsheets export such rows after the last real one.
-        if fields.count > 1, fields.allSatisfy(\.isEmpty) { return nil }
+        if fields.count > 1, fields.allSatisfy({ $0?.isEmpty != false }) { return nil }
         guard fields.count == columns.count else {
             throw LineProblem("the row has \(fields.count) fields, and the header has \(columns.count)")
         }
         var value: [UInt8] = [UInt8(ascii: "{")]
-        for (column, field) in zip(columns, fields) where !column.name.isEmpty || !field.isEmpty {
+        var hasUnnamedField: Bool = false
+        for (column, nullable) in zip(columns, fields) {
+            let field: String = nullable ?? ""
+            if column.name.isEmpty {
+                if field.isEmpty { continue }
+                if exchange(&hasUnnamedField, with: true) {
+                    throw LineProblem("two columns with values have no name")
+                }
+            }
             if value.count > 1 { value.append(UInt8(ascii: ",")) }
             Escape.appendJSON(column.name, to: &value)
             value.append(UInt8(ascii: ":"))
-            if field.exact == null || column.isJSON && field.isEmpty {
+            if field.exact == null && nullable != "" || column.isJSON && field.isEmpty {
                 value.append(text: "null")
             } else if column.isJSON {
                 guard Self.isJSON(field) else {
@@ -57,7 +68,7 @@ package final class CSVRecordParser: RecordParser {
         if line.starts(with: "sep=".utf8) { throw LineProblem("this line is for Excel; remove it") }
         let names: [String] = try csv.fields(of: line).map(\.trimmed)
         var seen: Set<ExactText> = []
-        if let name = names.first(where: { !seen.insert($0.exact).inserted }) {
+        if let name = names.first(where: { !seen.insert($0.exact).inserted && !$0.isEmpty }) {
             throw LineProblem("two columns are named '\(name)'; the first row must name each column once")
         }
         if let name = jsonColumns.first(where: { !seen.contains($0.exact) }) {

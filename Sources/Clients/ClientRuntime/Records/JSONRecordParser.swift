@@ -37,7 +37,7 @@ package final class JSONRecordParser: RecordParser {
     package func record(from line: ArraySlice<UInt8>, at time: Timestamp) throws(LineProblem) -> RecordToSend?
     {
         // Concatenated files have byte order marks after the first line.
-        let text = line.starts(with: [0xEF, 0xBB, 0xBF]) ? line.dropFirst(3) : line
+        let text = line.withoutByteOrderMark
         if text.isBlank { return nil }
         let root = try Self.parse(text)
         defer { json_decref(root) }

@@ -47,6 +47,9 @@ package struct KeyingParser: RecordParser {
             let names: String = object.members.prefix(20).map(\.0).joined(separator: ", ")
             throw LineProblem("the value has no field '\(name)'" + (names.isEmpty ? "" : ", only \(names)"))
         case .null?: return nil
+        // Compaction would keep only one of all such records.
+        case .string(let text)? where text.isEmpty:
+            throw LineProblem("field \(name) is empty; for no key, make it null, as --null '' does in CSV")
         case .string(let text)? where !asJSON: return text
         case .number?:
             throw LineProblem("field \(name) is a fraction, which has many spellings; make it a string")

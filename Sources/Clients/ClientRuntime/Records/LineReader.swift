@@ -32,7 +32,6 @@ package struct LineReader {
     static let lineBytesMax = 256 << 20
     private static let readBytes = 64 * 1024
     private static let (lineFeed, carriageReturn) = (UInt8(ascii: "\n"), UInt8(ascii: "\r"))
-    private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
 
     package init(isRaw: Bool) { self.isRaw = isRaw }
 
@@ -76,7 +75,7 @@ package struct LineReader {
             throw LineProblem("the line is longer than \(Self.lineBytesMax >> 20) MiB; split it into several records")
         }
         if isRaw { return line }
-        if number == 1, line.starts(with: Self.byteOrderMark) { line.removeFirst(Self.byteOrderMark.count) }
+        if number == 1 { line = line.withoutByteOrderMark }
         if lineFeed != nil, line.last == Self.carriageReturn { line.removeLast() }
         return lineFeed == nil && line.isEmpty ? nil : line
     }
@@ -96,4 +95,8 @@ package struct LineReader {
         (bytes, start, searched, isSkippingLongLine) = ([], 0, 0, false)
         (isAtEnd, failure) = (true, reason)
     }
+}
+
+extension ArraySlice<UInt8> {
+    var withoutByteOrderMark: Self { starts(with: [0xEF, 0xBB, 0xBF]) ? dropFirst(3) : self }
 }
