@@ -126,7 +126,11 @@ struct QueueCreate: ParsableCommand {
         // Only --max-age can shorten the retention of existing records.
         if isNew || maxAge == nil { try connection.target().allowAdditions() }
         if let problem = try letters.create(for: topic, queues) { throw Failure.failed(problem) }
-        if let problem = try queues.set(letters.groupSettings + settings, for: group) {
+        let copies: String = QueueProperties.copiesDeadRecords.name
+        let defaults: [(name: String, value: String)] = letters.groupSettings.filter {
+            $0.name != copies || !current.isChosen(copies)
+        }
+        if let problem = try queues.set(defaults + settings, for: group) {
             throw Failure.failed("group \(group): \(problem)")
         }
         try start(group, queues, isAtOldest: current.startsAtOldest)

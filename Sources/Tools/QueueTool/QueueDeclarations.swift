@@ -58,12 +58,21 @@ package struct QueueDeclarations {
     package func plan(_ plan: inout Plan, configured: Set<String>, _ connection: ConnectionOptions) throws {
         if queues.isEmpty { return }
         let session: QueueSession = try QueueSession(connection)
-        let view: ClusterView = try session.session.refresh(topics: queues.map(\.command.topic))
-        for (entry, parsed, configs) in queues {
+        let settings: [QueueSettings?] = try queues.map {
+            try QueueSettings(of: $0.command.group ?? $0.command.topic, session)
+        }
+        let letterTopics: [String] = zip(queues.map(\.command), settings).map { command, current in
+            let chosen: String? = command.deadLetterTopic ?? current?[QueueProperties.deadLetterTopic.name]
+            return DeadLetterSetup(group: command.group ?? command.topic, topic: chosen == "" ? nil : chosen)
+                .topic
+        }
+        let view: ClusterView = try session.session.refresh(
+            topics: queues.map(\.command.topic) + letterTopics)
+        for (index, (entry, parsed, configs)) in queues.enumerated() {
             var command: QueueCreate = parsed
             command.connection = connection
-            let group: String = command.group ?? command.topic
-            guard let current = try QueueSettings(of: group, session) else {
+            let (group, letters): (String, String) = (command.group ?? command.topic, letterTopics[index])
+            guard let current = settings[index] else {
                 plan.refuse(
                     entry, "cannot read the settings of group \(group) (needs describe-configs on it)")
                 continue
@@ -84,17 +93,19 @@ package struct QueueDeclarations {
             {
                 plan.refuse(entry, "group \(group): \(problem)")
             }
-            let letters: String? = command.deadLetterTopic.flatMap {
-                $0 == current[QueueProperties.deadLetterTopic.name] ? nil : $0
+            if exists, current.keepsTasks(after: []), !current.keepsTasks(after: changes) {
+                plan.requireConfirmation(
+                    entry, "retention could then delete the unfinished tasks of \(group)")
             }
-            if !exists || letters != nil {
-                let chosen: String? = command.deadLetterTopic ?? current[QueueProperties.deadLetterTopic.name]
-                let topic: String = DeadLetterSetup(group: group, topic: chosen == "" ? nil : chosen).topic
-                if let problem = ShareConfig.problem(ofName: topic, prefix: "") {
+            let hasLetters: Bool = !view.partitions(of: letters).isEmpty
+            let needsLetters: Bool =
+                letters == current[QueueProperties.deadLetterTopic.name]
+                ? !hasLetters : command.deadLetterTopic != nil
+            if !exists || needsLetters {
+                if let problem = ShareConfig.problem(ofName: letters, prefix: "") {
                     plan.refuse(entry, "\(problem); choose a name with dead-letter-topic")
-                } else if !configured.contains(topic),
-                    try !session.session.refresh(topics: [topic]).partitions(of: topic).isEmpty,
-                    let problem = try session.problem(ofDeadLetterTopic: topic, reading: [command.topic])
+                } else if hasLetters, !configured.contains(letters),
+                    let problem = try session.problem(ofDeadLetterTopic: letters, reading: [command.topic])
                 {
                     plan.refuse(entry, problem)
                 }
@@ -102,13 +113,13 @@ package struct QueueDeclarations {
             let lines: [String] =
                 exists
                 ? changes.map { "queue \(group): \($0) from \(current[$0] ?? "unset") to \($1)" }
-                    + (letters.map { ["queue \(group): dead-letter topic \($0)"] } ?? [])
+                    + (needsLetters ? ["queue \(group): dead-letter topic \(letters)"] : [])
                 : ["create queue \(group) on topic \(command.topic)"]
             plan.add(lines) {
                 if !changes.isEmpty, let problem = try session.set(changes, for: group) {
                     throw entry.problem(problem)
                 }
-                if !exists || letters != nil { _ = try command.create(session) }
+                if !exists || needsLetters { _ = try command.create(session) }
             }
         }
     }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Client
+import ClientRuntime
 package import CommandSupport
 import JSONValues
 import SchemaClient
@@ -126,6 +127,13 @@ package struct SchemaDeclarations {
                         if let label = schema.label {
                             numbers[label] = found["version"]?.integer.map { Int32(clamping: $0) }
                         }
+                        if remaining[subject.exact] == 0, let version = found["version"]?.integer,
+                            let latest = try registry.versions(of: subject).last, latest > version
+                        {
+                            complain(
+                                "warning: \(schema.entry.place): this is version \(version) of \(subject), and version \(latest) "
+                                    + "stays the latest; 'needletail schema delete' removes one")
+                        }
                         continue
                     }
                     if !schema.source.references.contains(where: {
@@ -138,19 +146,23 @@ package struct SchemaDeclarations {
                         plan.refuse(schema.entry, problem)
                     }
                 }
-                let suspendsChecks: Bool =
-                    changing.insert(subject.exact).inserted && unchecked.contains(subject.exact)
+                changing.insert(subject.exact)
+                let suspended: String? = unchecked.contains(subject.exact) ? level : nil
                 if let label = schema.label { planned.insert(label) }
                 plan.add(["register a version of \(subject)"]) {
-                    if suspendsChecks { try set("NONE") }
-                    let response: JSON = try send(
-                        "POST", ["subjects", subject, "versions"], schema.body(numbers))
+                    // The level returns after each version, so that a failure leaves no subject unchecked.
+                    if suspended != nil { try set("NONE") }
+                    let result: Result<JSON, any Error> = Result {
+                        try send("POST", ["subjects", subject, "versions"], schema.body(numbers))
+                    }
+                    if let suspended { try set(suspended) }
+                    let response: JSON = try result.get()
                     if let label = schema.label {
                         numbers[label] = response["version"]?.integer.map { Int32(clamping: $0) }
                     }
                 }
                 if let level, remaining[subject.exact] == 0, unchecked.contains(subject.exact) {
-                    plan.add(["subject \(subject): compatibility \(level)"]) { try set(level) }
+                    plan.add(["subject \(subject): compatibility \(level)"]) {}
                 }
             }
         }

@@ -4,11 +4,14 @@ import contextlib
 import json
 import re
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from Support.broker import ROOT, binary
 from Support.clients.commands import Commands, run
+from Support.cluster import Cluster
+from Support.formats.share_wire import Client
 
 EXAMPLE = re.search(r"```yaml\n(.*?)```", (ROOT / "docs/use/apply.md").read_text(), re.DOTALL)[1]
 ORDER = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}]}
@@ -72,6 +75,10 @@ def test_an_export_matches_its_cluster_and_builds_another(cli, make_broker, exam
     [
         ("topics: [{name: new}, {name: orders, config: {retention.ms: 1h}}]", "delete records", True),
         ("topics: [{name: new}, {name: orders, config: {cleanup.policy: [compact, delete]}}]", "delete records", True),
+        ("topics: [{name: new}]\nqueues: [{topic: emails, group: mailers, config: {share.keep.tasks.enable: false}}]",
+         "unfinished tasks", True),
+        ("topics: [{name: new}]\nqueues: [{topic: emails, group: mailers, config: {share.defaults: kafka}}]",
+         "unfinished tasks", True),
         ("topics: [{name: new}]\nqueues: [{topic: q, dead-letter-topic: orders}]", "dead-letter topic", False),
         ("topics: [{name: new}, {name: orders, partitions: 2}]", "cannot fall", False),
         ("topics: [{name: new}, {name: orders, config: {retention: 1}}]", "retention", False),
@@ -103,6 +110,7 @@ def test_a_refused_entry_changes_nothing(cli, example, change, cause, can_confir
         ("topics:\n  - name: a\ntopics: []", "-:3: 'topics' is given twice"),
         ("topics:\n  - name: a\n    partitions: many", "-:2: The value 'many'"),
         ("topics:\n  - name: a\n   partitions: 1", "-:3: invalid YAML"),
+        ("topics:\n  - name: a\n    config:\n      cleanup.policy: null", "-:4: cleanup.policy needs a value"),
         ("users:\n  - {name: a, password: hunter2}", "passwords stay out of the file"),
         ("acls:\n  - {user: a, topic: t, host: [], producer: true}", "-:2: host needs a value"),
         ("acls:\n  - {user: a, topic: t, operation: read, deny: yes}", "deny must be true or false"),
@@ -136,6 +144,71 @@ def test_an_export_keeps_references_rules_and_a_history_under_older_levels(cli, 
 def test_a_queue_can_have_a_dead_letter_topic_of_the_file(cli):
     cli("apply", "-", stdin="topics: [{name: q.dead, partitions: 2}]\nqueues: [{topic: q}]")
     assert "retention.ms: -1" in cli("export").stdout
+
+
+@pytest.mark.parametrize("name", ["min.compaction.lag.ms", "delete.retention.ms"])
+def test_earlier_compaction_needs_confirmation(cli, name):
+    def file(value):
+        return json.dumps({"topics": [{"name": "t", "config": {"cleanup.policy": "compact", name: value}}]})
+
+    cli("apply", "-", stdin=file("30d"))
+    cli("apply", "-", stdin=file("31d"))
+    assert "--yes" in cli("apply", "-", stdin=file(0), code=1).stderr
+    cli("apply", "-", "--yes", stdin=file(0))
+
+
+def test_a_queue_keeps_the_files_settings_and_gets_a_deleted_dead_letter_topic_back(cli):
+    file = "queues: [{topic: q, config: {errors.deadletterqueue.copy.record.enable: false}}]"
+    cli("apply", "-", stdin=file)
+    cli("apply", "-", "--dry-run", stdin=file)
+    cli("topic", "delete", "q.dead", "--yes", "--force")
+    assert cli("apply", "-", stdin=file).stdout == "queue q: dead-letter topic q.dead\n"
+    cli("apply", "-", "--dry-run", stdin=file)
+    assert "q.dead" in cli("topic", "list").stdout
+
+
+def test_each_partitions_replicas_count(tmp_path):
+    with contextlib.closing(Cluster(tmp_path, 2).start()) as cluster:
+        cluster.create("t", [[1, 2], [1, 2]])
+        cli = Commands(cluster.servers[0].bootstrap)
+        cli("topic", "reassign", "t", "-p", 1, "--replicas", 1, "--wait")
+        assert "replication-factor" not in cli("export", "--only", "topics").stdout
+        done = cli("apply", "-", "--dry-run", stdin="topics: [{name: t, replication-factor: 1}]", code=1)
+        assert "from 1 and 2 to 1" in done.stdout and "fewer copies" in done.stderr
+        cli("apply", "-", "--dry-run", stdin="topics: [{name: t, replication-factor: 2}]", code=2)
+
+
+def test_a_failure_leaves_no_subject_unchecked(cli):
+    money = {"type": "record", "name": "Money", "fields": []}
+    entries = [{"subject": "money", "version": 1, "schema": json.dumps(money)},
+               {"subject": "order", "compatibility": "full", "schema": '"int"'},
+               {"subject": "order", "schema": '["Mony"]', "reference": "Money=money:1"}]
+    cli("apply", "-", stdin=json.dumps({"schemas": [entry | {"format": "avro"} for entry in entries]}), code=1)
+    assert cli.objects("schema", "config", "order")[0]["compatibility"] == "FULL"
+
+
+def test_a_return_to_an_older_schema_gets_a_warning(cli):
+    first, second = (f"schemas: [{{subject: s, format: avro, schema: '\"{kind}\"'}}]" for kind in ("int", "long"))
+    assert "warning" not in cli("apply", "-", stdin=first).stderr + cli("apply", "-", stdin=second).stderr
+    assert "version 2 stays the latest" in cli("apply", "-", stdin=first).stderr
+
+
+def test_an_acl_that_can_never_match_does_not_spoil_an_export(make_broker):
+    cli = Commands((broker := make_broker(**OPEN_AUTHORIZER)).bootstrap)
+    acl = {"resourceType": 3, "resourceName": "g", "principal": "User:a", "permissionType": 3}
+    acls = [acl | {"host": host, "operation": operation} for host, operation in (("*", 3), ("*", 4), ("a.example", 3))]
+    Client(("127.0.0.1", broker.port)).call("CreateAcls", 3, creations=acls)
+    exported = cli("export")
+    assert exported.stderr.count("can never match") == 2 and "User:a" in exported.stdout
+    cli("apply", "-", "--dry-run", stdin=exported.stdout)
+
+
+def test_several_runs_can_apply_one_file_at_once(cli):
+    file = json.dumps({"topics": [{"name": f"t{number}", "partitions": 2} for number in range(20)],
+                       "queues": [{"topic": "q"}]})
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(lambda _: cli("apply", "-", stdin=file), range(3)))
+    cli("apply", "-", "--dry-run", stdin=file)
 
 
 def test_entries_can_share_values(cli):

@@ -85,7 +85,7 @@ package final class AdminSession: MetadataConnection {
         let age = driver.machines[0].cluster.viewAge
         driver.with(0) { client, _ in
             if let topics { client.follow(topics) } else { client.followAllTopics() }
-            client.refresh()
+            client.cluster.refreshSoon(at: now())
         }
         let limit = now().adding(milliseconds: outageTimeoutMs ?? timeoutMs)
         while driver.machines[0].cluster.viewAge == age { try turn(until: limit) }

@@ -85,7 +85,11 @@ package struct Declaration {
     package func configs() throws -> [ConfigPair] {
         guard let node = self["config"] else { return [] }
         let configs: Declaration = try Declaration(node, in: path, keys: nil)
-        return try configs.entries.map { name, _, node in
+        return try configs.entries.map { name, line, node in
+            if node.isNull {
+                throw Failure.failed(
+                    "\(path):\(line): \(name) needs a value; 'needletail config unset' removes one")
+            }
             let value: String = try node.text ?? configs.texts(name).joined(separator: ",")
             guard !name.contains("="), let pair = ConfigPair(argument: "\(name)=\(value)") else {
                 throw problem("write a config as 'name: value'")

@@ -16,6 +16,8 @@ package struct YAMLNode {
     package let content: Content
     /// Where it begins. For a block scalar, where its text does.
     package let line: Int
+    /// Tells null from a quoted empty string.
+    package var isNull: Bool = false
 
     package init(_ content: Content, line: Int = 0) { (self.content, self.line) = (content, line) }
 

@@ -7,6 +7,7 @@ package final class YAMLReader {
         let type: yaml_event_type_t
         var line: Int
         var text: String?
+        var isNull: Bool = false
         /// The anchor that it defines, or that an alias names.
         var anchor: String?
     }
@@ -103,7 +104,8 @@ package final class YAMLReader {
         guard size <= Self.sizeMax else {
             throw problem(event.line, "the values exceed \(Self.sizeMax >> 20) MiB, with aliases expanded")
         }
-        let node: YAMLNode = YAMLNode(content, line: event.line)
+        var node: YAMLNode = YAMLNode(content, line: event.line)
+        node.isNull = event.isNull
         if event.type != YAML_ALIAS_EVENT, let anchor = event.anchor {
             anchors[anchor] = (node, size - before)
         }
@@ -127,9 +129,8 @@ package final class YAMLReader {
         guard raw.type == YAML_SCALAR_EVENT, case let scalar = raw.data.scalar else { return event }
         let text = String(
             decoding: UnsafeBufferPointer(start: scalar.value, count: scalar.length), as: UTF8.self)
-        event.text =
-            scalar.style == YAML_PLAIN_SCALAR_STYLE && YAMLNode.nullWords.contains(text)
-            ? "" : text
+        event.isNull = scalar.style == YAML_PLAIN_SCALAR_STYLE && YAMLNode.nullWords.contains(text)
+        event.text = event.isNull ? "" : text
         if [YAML_LITERAL_SCALAR_STYLE, YAML_FOLDED_SCALAR_STYLE].contains(scalar.style) { event.line += 1 }
         return event
     }

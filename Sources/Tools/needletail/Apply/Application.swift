@@ -36,12 +36,11 @@ struct Application {
     }
 
     func plan(_ command: Apply) throws -> Plan {
-        var plan: Plan = Plan()
+        var plan: Plan = Plan(isConfirmed: command.yes)
         let connection: ConnectionOptions = command.connection
         for section in Section.allCases where command.only.isEmpty || command.only.contains(section) {
             switch section {
-            case .topics:
-                try topics.plan(&plan, defaults: queues.topicDefaults, isConfirmed: command.yes, connection)
+            case .topics: try topics.plan(&plan, defaults: queues.topicDefaults, connection)
             case .queues: try queues.plan(&plan, configured: topics.configured, connection)
             case .schemas: try schemas.plan(&plan, connection)
             case .users: try users.plan(&plan, readsPasswords: !command.dryRun, connection)

@@ -104,7 +104,17 @@ struct ACLDeclarations {
     }
 
     static func export(_ connection: ConnectionOptions) throws -> [YAMLNode] {
-        let all: [ACLBinding] = try ACLSession(connection).describeIfEnabled([ACLFilter()]) ?? []
+        // Kafka's API stores these too, and `apply` would refuse the whole file for one.
+        let all: [ACLBinding] = try (ACLSession(connection).describeIfEnabled([ACLFilter()]) ?? []).filter {
+            acl in
+            let canMatch: Bool =
+                acl.resourceType.operations.contains(acl.operation)
+                && (acl.host == ACLBinding.anyHost || isIPAddress(acl.host))
+            if !canMatch {
+                complain("warning: left out an ACL that can never match: \(ACLText.sentence(acl))")
+            }
+            return canMatch
+        }
         let grouped: [[ExactText]: [ACLBinding]] = Dictionary(grouping: all) {
             [
                 $0.principal, $0.resourceName,

@@ -19,6 +19,7 @@ struct TopicDeclarations {
     }
 
     private static let topicsPerRequest: Int = 100
+    private static let compactionDelays: [String] = ["min.compaction.lag.ms", "delete.retention.ms"]
 
     private let topics: [Topic]
 
@@ -44,11 +45,9 @@ struct TopicDeclarations {
     var configured: Set<String> { Set(topics.filter { !$0.configs.isEmpty }.map(\.name)) }
 
     /// - Parameter defaults: by topic, the configs that a new one gets unless the file has them.
-    /// - Parameter isConfirmed: changes that delete records or copies are wanted.
-    func plan(
-        _ plan: inout Plan, defaults: [String: [(String, String)]], isConfirmed: Bool,
-        _ connection: ConnectionOptions
-    ) throws {
+    func plan(_ plan: inout Plan, defaults: [String: [(String, String)]], _ connection: ConnectionOptions)
+        throws
+    {
         if topics.isEmpty { return }
         let session: AdminSession = try AdminSession(connection)
         let view: ClusterView = try session.refresh(topics: topics.map(\.name))
@@ -66,12 +65,28 @@ struct TopicDeclarations {
         let stored: [String: [DescribeConfigsResponse.DescribeConfigsResourceResult]] = try Self.configs(
             of: existing.filter { !$0.configs.isEmpty }.map(\.name), session)
         for topic in existing {
-            let risks: [String] = try planChanges(
-                of: topic, stored[topic.name] ?? [], &plan, session, connection)
-            for risk in risks where !isConfirmed {
-                plan.refuse(topic.entry, "\(risk); pass --yes if that is intended")
+            let risks: [String] = try planChanges(of: topic, stored[topic.name] ?? [], &plan, session)
+            for risk in risks { plan.requireConfirmation(topic.entry, risk) }
+        }
+        let factors: [String: [Int]] = Self.factors(
+            of: existing.filter { $0.factor != nil }.map(\.name), session)
+        for topic in existing {
+            guard let factor = topic.factor, let current = factors[topic.name], current != [Int(factor)]
+            else { continue }
+            func watch() throws -> MoveWatch {
+                try MoveWatch(
+                    .replicationFactor(topic: topic.name, Int32(factor)), MoveOptions.parse([]), session,
+                    connection)
             }
-            plan.isDestructive = plan.isDestructive || !risks.isEmpty
+            // It fails if there are too few brokers.
+            _ = try watch()
+            let old: String = current.map { "\($0)" }.joined(separator: " and ")
+            plan.add(["topic \(topic.name): replication factor from \(old) to \(factor)"]) {
+                try watch().run()
+            }
+            if current.contains(where: { $0 > factor }) {
+                plan.requireConfirmation(topic.entry, "\(topic.name) would have fewer copies")
+            }
         }
     }
 
@@ -93,17 +108,26 @@ struct TopicDeclarations {
             ).topics
         }
         return try session.call(request).topics.filter { $0.errorCode != 0 }.compactMap { result in
-            topics.first { $0.name == result.name }.map {
-                ($0, topicProblem($0.name, .of(result.errorCode), ConfigAdvice.explain(result.errorMessage)))
+            guard let topic = topics.first(where: { $0.name == result.name }) else { return nil }
+            // Several instances of an application can apply its file at once.
+            if ErrorCode.of(result.errorCode) == .topicAlreadyExists,
+                try session.unmetOption(
+                    of: topic.name, partitions: topic.partitions, replicationFactor: topic.factor,
+                    configs: topic.configs) == nil
+            {
+                return nil
             }
+            return (
+                topic,
+                topicProblem(topic.name, .of(result.errorCode), ConfigAdvice.explain(result.errorMessage))
+            )
         }
     }
 
     /// - Returns: how the changes can lose records.
     private func planChanges(
         of topic: Topic, _ stored: [DescribeConfigsResponse.DescribeConfigsResourceResult],
-        _ plan: inout Plan, _ session: AdminSession,
-        _ connection: ConnectionOptions
+        _ plan: inout Plan, _ session: AdminSession
     ) throws -> [String] {
         let (name, places): (String, [TopicPartition]) = (topic.name, session.view.partitions(of: topic.name))
         var risks: [String] = []
@@ -140,8 +164,15 @@ struct TopicDeclarations {
                 request.validateOnly = $0
                 return try session.call(request).responses.first.map { ($0.errorCode, $0.errorMessage) }
             }
-            if try RetentionPreview(of: changes, at: .topic, topics: [name], session).topics.contains(
-                where: \.keepsLess)
+            let compactsSooner: Bool = changed.contains { pair in
+                guard Self.compactionDelays.contains(pair.name), let new = Int64(pair.value) else {
+                    return false
+                }
+                return stored.contains { $0.name == pair.name && $0.value.flatMap { Int64($0) } ?? 0 > new }
+            }
+            if try compactsSooner && TopicRetention(stored).compacts
+                || RetentionPreview(of: changes, at: .topic, topics: [name], session).topics.contains(
+                    where: \.keepsLess)
             {
                 risks.append("these configs let \(name) delete records that it keeps now")
             }
@@ -159,25 +190,28 @@ struct TopicDeclarations {
                 try session.riskOfAddingPartitions(to: name, with: places, changing: changes).map { [$0] }
                 ?? []
         }
-        if let factor = topic.factor, case let current = Self.factor(of: name, session.view),
-            current != factor
-        {
-            func watch() throws -> MoveWatch {
-                try MoveWatch(
-                    .replicationFactor(topic: name, Int32(factor)), MoveOptions.parse([]), session, connection
-                )
-            }
-            // It fails if there are too few brokers.
-            _ = try watch()
-            plan.add(["topic \(name): replication factor from \(current) to \(factor)"]) { try watch().run() }
-            if factor < current { risks.append("\(name) would have fewer copies") }
-        }
         return risks
     }
 
-    /// A partition has more replicas while it moves.
-    private static func factor(of topic: String, _ view: ClusterView) -> Int {
-        view.topics[topic]?.partitions.map(\.replicas.count).min() ?? 0
+    /// The distinct numbers of replicas of each topic's partitions, once their moves have ended.
+    private static func factors(of topics: [String], _ session: AdminSession) -> [String: [Int]] {
+        if topics.isEmpty { return [:] }
+        var targets: [TopicPartition: Int] = [:]
+        // A user without DESCRIBE on the cluster sees no moves.
+        for topic in session.callIfReachable(
+            AdminRequests.listReassignments(), to: .controller, versionMax: 0)?.topics ?? []
+        {
+            for move in topic.partitions {
+                targets[TopicPartition(topic: topic.name, partition: move.partitionIndex)] =
+                    move.replicas.count - move.removingReplicas.count
+            }
+        }
+        let view: ClusterView = session.view
+        return topics.reduce(into: [:]) { found, name in
+            found[name] = Set(
+                view.partitions(of: name).compactMap { targets[$0] ?? view[$0]?.replicas.count }
+            ).sorted()
+        }
     }
 
     private static func configs(of topics: [String], _ session: AdminSession) throws -> [String:
@@ -203,6 +237,7 @@ struct TopicDeclarations {
         }.map(\.name)
         let stored: [String: [DescribeConfigsResponse.DescribeConfigsResourceResult]] = try configs(
             of: names, session)
+        let factors: [String: [Int]] = factors(of: names, session)
         return names.map { name in
             // A move sets these while it lasts.
             let own = stored[name, default: []].filter {
@@ -210,7 +245,7 @@ struct TopicDeclarations {
             }.sorted { $0.name < $1.name }
             return YAMLNode(entries: [
                 ("name", YAMLNode(name)), ("partitions", YAMLNode(view.partitions(of: name).count)),
-                ("replication-factor", YAMLNode(factor(of: name, view))),
+                ("replication-factor", factors[name].flatMap { $0.count == 1 ? YAMLNode($0[0]) : nil }),
                 ("config", YAMLNode(entries: own.map { ($0.name, $0.value.map { YAMLNode($0) }) })),
             ])
         }

@@ -1,3 +1,4 @@
+import ClientRuntime
 import CommandSupport
 import Glibc
 
@@ -38,6 +39,11 @@ struct DevApplication {
         posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO)
         guard posix_spawn(&child, "/proc/self/exe", &actions, nil, argv, environ) == 0 else { return false }
         while waitpid(child, &status, 0) < 0, errno == EINTR {}
+        if status != 0 {
+            complain(
+                "To start without the file's changes, leave out --apply. For a new broker, choose another --data."
+            )
+        }
         return status == 0
     }
 }
