@@ -3,7 +3,7 @@ package import Vocabulary
 /// The token bucket of the work that no commit waits for: replicas that catch up, and consumers' reads from the disk.
 ///
 /// Invariant: the rate is never zero, and rises in every period in which the work uses it and commits are not delayed.
-/// So it depends on no estimate of the bandwidth, and no earlier slowness of the device can hold it down.
+/// The estimated bandwidth only decides how fast, so no earlier slowness of the device can hold it down.
 package struct BackgroundPace: Sendable {
     package struct Pause: Equatable, Sendable {
         package let until: Instant
@@ -17,6 +17,9 @@ package struct BackgroundPace: Sendable {
     private static let toleratedLatencies: Double = 3
     /// A replica that is held back may not be gaining. The tolerance grows by itself in each such time, up to eight times.
     private static let urgencyMs: Double = 15_000
+    /// Above this share of a bandwidth that has delayed commits, the rate only creeps. A volume allows short bursts, so
+    /// it shows an excess late.
+    private static let safeShare: Double = 0.88
     private static let stepMs: Double = 20
     private static let pauseMaxMs: Int64 = 250
     /// Far below the request timeouts of clients.
@@ -32,6 +35,8 @@ package struct BackgroundPace: Sendable {
     private var period: (start: Instant?, bytes: Int, isCopying: Bool) = (nil, 0, false)
     private var copyingMs: Double = 0
     private var sinceCutMs: Double = .infinity
+    /// The estimated bandwidth when commits were last delayed.
+    private var delayingBytes: Double = 0
     private var freeAt: Instant = Instant(nanoseconds: .min)
 
     mutating func update(_ device: DeviceEstimate, at now: Instant) {
@@ -59,15 +64,20 @@ package struct BackgroundPace: Sendable {
             let goal: Double = isAlone || bytesPerSecond <= least ? time : min(time, latencyMs)
             usualMs = usual + (goal - usual) / (goal == time || time < usual ? 8 : 256)
         }
-        if !delaysCommits {
-            let raised: Double = max(
-                bytesPerSecond * (sinceCutMs < 2000 ? 1.03 : 1.2), bytesPerSecond + start / 20)
+        let limit: Double = device.limits.bytes
+        if delaysCommits {
+            delayingBytes = limit
+            // The last cut takes a period to show.
+            if sinceCutMs >= 150, !isDraining {
+                bytesPerSecond = 0.8 * min(bytesPerSecond, max(min(taken, limit), 0.75 * bytesPerSecond))
+                sinceCutMs = 0
+            }
+        } else {
+            let spare: Double =
+                limit > 1.15 * delayingBytes ? .infinity : Self.safeShare * limit - device.rates.bytes
+            let raised: Double = bytesPerSecond + min(bytesPerSecond / 5, max(start / 100, spare / 3))
             bytesPerSecond = max(
                 sinceCutMs.isFinite ? 0 : start, min(raised, max(start, 2 * taken, 0.9 * bytesPerSecond)))
-        } else if sinceCutMs >= 150, !isDraining {
-            // The last cut takes a period to show.
-            bytesPerSecond = 0.8 * min(bytesPerSecond, max(taken, 0.75 * bytesPerSecond))
-            sinceCutMs = 0
         }
         bytesPerSecond = max(least, bytesPerSecond)
         invariant(bytesPerSecond.isFinite, "the background rate is \(bytesPerSecond)")

@@ -14,6 +14,9 @@ private struct LoadedDevice {
     var hasBacklog = true
     /// False: the kernel counts in ticks, and reports no time for short writes.
     var countsTime = true
+    /// What the device may write at once after it has been below its bandwidth.
+    var burstBytes = 0.0
+    private var credit = 0.0
     private var counters = DeviceCounters()
     private var (ms, queued, freeAt) = (Int64(0), 0.0, Instant(nanoseconds: 0))
     private var (written, producerQueued) = (0.0, 0.0)
@@ -34,7 +37,8 @@ private struct LoadedDevice {
             }
             let produced = min(producedPerMs ?? 0, 5_000_000 - producerQueued)
             queued += produced
-            let served = min(bytesPerMs, queued)
+            let served = min(bytesPerMs + credit, queued)
+            credit = min(burstBytes, credit + bytesPerMs - served)
             producerQueued = (producerQueued + produced) * (1 - served / max(1, queued))
             (queued, written) = (queued - served, written + served)
             let writeMs = latencyMs + queued / bytesPerMs
@@ -64,6 +68,14 @@ struct BackgroundPaceTests {
         let (rate, commitMs) = device.run(seconds: 10)
         #expect(rate > 55e6 && commitMs < 40)
         #expect(device.budget.device.isSlow)
+    }
+
+    @Test func `a volume that allows bursts is not flooded again and again`() {
+        var device = LoadedDevice()
+        (device.burstBytes, device.producedPerMs) = (10e6, 1000)
+        device.run(seconds: 5)
+        let (rate, commitMs) = device.run(seconds: 30)
+        #expect(rate > 110e6 && commitMs < 25)
     }
 
     @Test(arguments: [nil, 1000.0])
