@@ -120,7 +120,7 @@ let modules: [Module] = [
     Module("Features/Balancing/Balancing", optimize: .size, uses: "BalancePlanner Configuration CoreProperties HashTreeCollections Messages Metadata Vocabulary"),
     Module("Features/Balancing/BalancingAPIs", optimize: .size, uses: "BalancePlanner Balancing BrokerCore BrokerRuntime CommitLog Configuration CoreProperties HashTreeCollections Messages Metadata Partitions Replicas Requests Vocabulary"),
     Module("Features/Balancing/BalancingAdmin", optimize: .off, uses: "Admin BalancePlanner Balancing Client Messages Metadata Vocabulary"),
-    Module("Features/Groups/GroupAPIs", uses: "BrokerCore BrokerRuntime Client CommitLog Configuration CoordinatorRuntime Coordinators Groups HashTreeCollections Messages Metadata Partitions Records Replication Requests Vocabulary Wire"),
+    Module("Features/Groups/GroupAPIs", uses: "BrokerCore BrokerRuntime Client CommitLog Configuration CoordinatorRuntime Coordinators Groups HashTreeCollections Messages Metadata Partitions Replication Requests Vocabulary Wire"),
     Module("Features/Groups/Groups", uses: "Configuration Coordinators CoreProperties HashTreeCollections HeapModule Messages Metadata Vocabulary Wire"),
     Module("Features/Health/HealthChecks", optimize: .size, uses: "BrokerRuntime CommitLog Configuration Consensus Controller CoreProperties HashTreeCollections Metadata MetadataLog Partitions Peers Ports Quorum Replicas Vocabulary"),
     Module("Features/Health/LinkMonitoring", optimize: .size, uses: "BrokerCore BrokerRuntime HashTreeCollections HealthChecks Messages Metadata Partitions Replicas Replication Requests Vocabulary"),

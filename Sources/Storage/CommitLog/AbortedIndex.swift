@@ -37,6 +37,28 @@ struct AbortedEntry: IndexEntry {
 
 typealias AbortedIndex = IndexFile<AbortedEntry>
 
+extension AbortedEntry {
+    func contains(_ header: BatchHeader) -> Bool {
+        header.producerID == producerID && firstOffset <= header.baseOffset && header.baseOffset <= lastOffset
+    }
+
+    /// The aborted transaction of a batch, in the indexes from that of its segment on.
+    static func containing(_ header: BatchHeader, in indexes: [AbortedIndex], _ disk: any Disk) throws(DiskError) -> AbortedEntry? {
+        for index in indexes {
+            var number = try index.last(disk) { $0.lastOffset < header.baseOffset }.map { $0.0 + 1 } ?? 0
+            while number < index.count {
+                let entries = try index.entries(from: number, disk, mayWait: true)
+                for entry in entries {
+                    if entry.contains(header) { return entry }
+                    if entry.lastStableOffset > header.baseOffset { return nil }
+                }
+                number += entries.count
+            }
+        }
+        return nil
+    }
+}
+
 /// What a reader of committed records is to skip: this producer's transactional records from there on, up to its next marker.
 package struct AbortedTransaction: Equatable, Sendable {
     package let producerID: Int64

@@ -134,7 +134,7 @@ package final class LogReader: Sendable {
         TimeLookUp(reader: self, disk: disk, target: timestamp.milliseconds, bound: bound)
     }
 
-    /// Looks for the first data record from `offset` on that has a timestamp.
+    /// Looks for the first data record from `offset` on that has a timestamp, and was not aborted.
     package func recordLookUp(from offset: Offset, bound: Offset) -> TimeLookUp {
         TimeLookUp(reader: self, disk: disk, target: 0, bound: bound, first: offset)
     }

@@ -41,7 +41,7 @@ package struct TimeLookUp: Sendable {
     private let bound: Offset
     /// Batches from here on do not count for the largest timestamp.
     private let logEnd: Offset
-    /// If set, only data records from this offset on count.
+    /// If set, only data records from this offset on count, and not those of aborted transactions.
     private let first: Offset?
     /// Nil: the largest timestamp of all, which is made out first.
     private var target: Int64?
@@ -273,8 +273,9 @@ package struct TimeLookUp: Sendable {
     private mutating func search(_ segment: SegmentView, from start: Int64) throws(LogError) -> Step {
         guard let target else { invariantFailed("timestamp lookup without a target") }
         var position = start
+        let aborted = first == nil ? [] : try reader.abortedIndexes(from: segment, cuts: cuts)
         let met = try reading(segment) { () throws(DiskError) in
-            try walk(segment, &position, to: target)
+            try walk(segment, &position, to: target, skipping: aborted)
         }
         switch met {
         case .record(let found): return .found(found)
@@ -288,10 +289,11 @@ package struct TimeLookUp: Sendable {
         return .more
     }
 
-    private func walk(_ segment: SegmentView, _ position: inout Int64, to target: Int64) throws(DiskError)
-        -> Met
+    private func walk(_ segment: SegmentView, _ position: inout Int64, to target: Int64, skipping aborted: [AbortedIndex])
+        throws(DiskError) -> Met
     {
         let start = position
+        var skipped: AbortedEntry?
         var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
         while true {
             switch try scanner.header(at: position) {
@@ -299,7 +301,10 @@ package struct TimeLookUp: Sendable {
             case .damaged(let detail): return .damage(detail)
             case .batch(let header):
                 guard header.baseOffset < bound.value else { return .bound }
-                if header.maxTimestamp >= target, header.recordCount > 0, first == nil || !header.isControl {
+                if skipped?.contains(header) != true || !header.isTransactional {
+                    skipped = header.isTransactional ? try AbortedEntry.containing(header, in: aborted, disk) : nil
+                }
+                if header.maxTimestamp >= target, header.recordCount > 0, first == nil || !header.isControl, skipped == nil {
                     // A large batch has a step of its own.
                     if position > start, scanner.bytesRead + header.sizeInBytes > Self.stepBytes {
                         return .stepEnd

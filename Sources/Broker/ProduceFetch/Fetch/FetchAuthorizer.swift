@@ -62,7 +62,7 @@ final class FetchAuthorizer {
     private func decide(_ topic: FetchRequestFrame.TopicKey, _ wait: FetchWait) -> ErrorCode? {
         let context = wait.context
         if wait.set.follower != nil { return mayActAsReplica(context) ? nil : .topicAuthorizationFailed }
-        // Brokers fetch like consumers to repair a batch and to measure group lag.
+        // Brokers fetch like consumers to repair a batch.
         if wait.isFromPeer, loop.permissions(for: context).isFromBroker { return nil }
         switch topic {
         case .id(let id): return grants.denial(of: Access(.read, .topicID(id)), topic: id, for: context)

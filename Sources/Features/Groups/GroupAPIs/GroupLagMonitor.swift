@@ -19,9 +19,6 @@ final class GroupLagMonitor {
         init(_ position: GroupPosition) { (group, partition) = (position.group.exact, position.partition) }
     }
 
-    /// Up to this lag, an abort can leave a group with nothing to read.
-    private static let shortLag: Int64 = 1000
-
     private let loop: LoopEnvironment
     private let reader: LagReader
     private let published: PerLoop<[GroupLag]>
@@ -63,17 +60,6 @@ final class GroupLagMonitor {
         // A partition without a leader keeps its last offsets, so that an outage does not lower the lag.
         bounds = bounds.filter { partitions.contains($0.key) && $0.value.topicID == topicID(of: $0.key) }
         reader.bounds(of: partitions.sorted()) { [unowned self, positions] found in
-            let counts: [TopicPartition: Int] = times.keys.reduce(into: [:]) {
-                $0[$1.partition, default: 0] += 1
-            }
-            times = times.filter { record, _ in
-                // One round could not read them all again.
-                if counts[record.partition, default: 0] >= LagReader.fetchesPerLeaderMax { return true }
-                guard let end = found[record.partition]?.end, end != bounds[record.partition]?.end else {
-                    return true
-                }
-                return end.value - record.offset.value > Self.shortLag
-            }
             bounds.merge(found) { $1 }
             firstEnds = positions.filter { $0.committed == nil }.reduce(into: [:]) { ends, position in
                 guard let end = bounds[position.partition]?.end else { return }

@@ -87,7 +87,7 @@ package struct GroupsFeature: Feature {
             \.records)
         add(
             "group_lag_seconds",
-            "Age of the next record that the group has to read; 0 without lag, or if unknown. Without a committed offset, only records since the group joined count."
+            "Age of the next record that the group has to read; 0 without lag, or if unknown. Open and aborted transactions do not count. Without a committed offset, only records since the group joined count."
         ) {
             Double($0.nextRecord.map { max(0, now.timestamp.milliseconds - max(0, $0.milliseconds)) } ?? 0)
                 / 1000

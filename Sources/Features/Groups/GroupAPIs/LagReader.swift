@@ -5,7 +5,6 @@ import HashTreeCollections
 import Messages
 import Metadata
 package import Partitions
-import Records
 package import Requests
 package import Vocabulary
 
@@ -49,10 +48,8 @@ package final class LagReader {
         }
     }
 
-    /// A Fetch names a partition once, so several offsets in one partition need separate requests.
-    static let fetchesPerLeaderMax: Int = 8
-    private static let latest: Int64 = -1
-    private static let earliest: Int64 = -2
+    /// A request names a partition once, so several offsets in one partition need separate requests.
+    private static let requestsPerLeaderMax: Int = 8
 
     private let loop: LoopEnvironment
     private lazy var remoteTimes: any OlderRecordTimes = loop.registry.part()
@@ -96,9 +93,9 @@ package final class LagReader {
         }
         for (leader, ids) in remote.sorted(by: { $0.key < $1.key }) {
             gathering.begin()
-            listOffsets(Self.earliest, of: ids, at: leader) { [unowned self] starts in
+            listOffsets(ListOffsetsRequest.earliest, of: ids, at: leader) { [unowned self] starts in
                 if starts.isEmpty { return gathering.end() }
-                listOffsets(Self.latest, of: ids, at: leader) { ends in
+                listOffsets(ListOffsetsRequest.latest, of: ids, at: leader) { ends in
                     for id in ids {
                         guard let start = starts[id], let end = ends[id],
                             let topicID = image.topicIDs[id.topic]
@@ -119,11 +116,8 @@ package final class LagReader {
         peers.call(ListOffsetsRequest(partitions, at: timestamp), versionMax: 7, to: leader, for: .groupLag) {
             response in
             var found: [TopicPartition: Offset] = [:]
-            for topic in response?.topics ?? [] {
-                for part in topic.partitions where part.errorCode == 0 && part.offset >= 0 {
-                    found[TopicPartition(topic: topic.name, partition: part.partitionIndex)] = Offset(
-                        part.offset)
-                }
+            for (id, result) in response?.results ?? [] where result.errorCode == 0 && result.offset >= 0 {
+                found[id] = Offset(result.offset)
             }
             completion(found)
         }
@@ -131,30 +125,32 @@ package final class LagReader {
 
     // MARK: - Times
 
+    /// The time of the first record from each offset on. Open and aborted transactions have none, so a result is final.
     /// - Parameter records: sorted.
     package func times(of records: [Record], completion: @escaping ([Record: Timestamp]) -> Void) {
         let gathering = Gathering(completion)
         var reads: [LocalTimeReads.Read] = []
         var remote: [BrokerID: [[Record]]] = [:]
-        var (previous, fetchIndex): (TopicPartition?, Int) = (nil, 0)
+        var (previous, round): (TopicPartition?, Int) = (nil, 0)
         for record in records {
-            (previous, fetchIndex) = (record.partition, record.partition == previous ? fetchIndex + 1 : 0)
+            (previous, round) = (record.partition, record.partition == previous ? round + 1 : 0)
             if let (partition, reader) = local(record.partition) {
                 if record.offset < reader.startOffset {
                     gathering.found[record] = remoteTimes.time(
                         of: record, in: partition, reader)
                 } else {
-                    reads.append((record, reader, partition.highWatermark))
+                    let bound: Offset = reader.lastStableOffset(highWatermark: partition.highWatermark)
+                    reads.append((record, reader.recordLookUp(from: record.offset, bound: bound)))
                 }
             } else if let leader = leader(of: record.partition), leader != loop.nodeID,
-                fetchIndex < Self.fetchesPerLeaderMax
+                round < Self.requestsPerLeaderMax
             {
-                if remote[leader, default: []].count == fetchIndex { remote[leader, default: []].append([]) }
-                remote[leader]![fetchIndex].append(record)
+                if remote[leader, default: []].count == round { remote[leader, default: []].append([]) }
+                remote[leader]![round].append(record)
             }
         }
-        for (leader, fetches) in remote.sorted(by: { $0.key < $1.key }) {
-            for wanted in fetches { fetch(wanted, from: leader, into: gathering) }
+        for (leader, rounds) in remote.sorted(by: { $0.key < $1.key }) {
+            for wanted in rounds { requestTimes(of: wanted, from: leader, into: gathering) }
         }
         if reads.isEmpty { return gathering.end() }
         let work = LocalTimeReads(reads)
@@ -164,32 +160,21 @@ package final class LagReader {
         }
     }
 
-    private func fetch(
-        _ records: [Record], from leader: BrokerID, into gathering: Gathering<Record, Timestamp>
+    private func requestTimes(
+        of records: [Record], from leader: BrokerID, into gathering: Gathering<Record, Timestamp>
     ) {
-        var request = FetchRequest(maxWaitMs: 0, minBytes: 0, maxBytes: 1 << 20)
-        var asked: [TopicPartition: Record] = [:]
-        for record in records {
-            if request.topics.last?.topic != record.partition.topic {
-                request.topics.append(FetchRequest.FetchTopic())
-                request.topics[request.topics.count - 1].topic = record.partition.topic
-            }
-            let wanted = FetchRequest.FetchPartition(
-                partition: record.partition.partition, fetchOffset: record.offset.value,
-                partitionMaxBytes: 16 << 10)
-            request.topics[request.topics.count - 1].partitions.append(wanted)
-            asked[record.partition] = record
+        let asked: [TopicPartition: Record] = Dictionary(
+            uniqueKeysWithValues: records.map { ($0.partition, $0) })
+        let request = ListOffsetsRequest(
+            records.map(\.partition), at: ListOffsetsRequest.latest, readsCommitted: true
+        ) {
+            $1.timeOfOffset = asked[$0]?.offset.value ?? -1
         }
         gathering.begin()
-        // Later versions identify topics by id.
-        peers.call(request, versionMax: 12, to: leader, for: .groupLag) { [asked] response in
-            for topic in response?.responses ?? [] {
-                for part in topic.partitions where part.errorCode == 0 {
-                    let id = TopicPartition(topic: topic.topic, partition: part.partitionIndex)
-                    guard let record = asked[id] else { continue }
-                    gathering.found[record] = firstTime(
-                        in: part.records ?? [], end: Offset(part.highWatermark))
-                }
+        peers.call(request, versionMax: 7, to: leader, for: .groupLag) { response in
+            for (id, result) in response?.results ?? [] where result.errorCode == 0 {
+                guard let record = asked[id], (0 ..< .max).contains(result.timestamp) else { continue }
+                gathering.found[record] = Timestamp(milliseconds: result.timestamp)
             }
             gathering.end()
         }
@@ -198,21 +183,18 @@ package final class LagReader {
 
 /// Reads the batches of local partitions, in the work pool. The loop reads `found` only after the work has ended.
 private final class LocalTimeReads: Work, @unchecked Sendable {
-    typealias Read = (record: LagReader.Record, reader: LogReader, end: Offset)
+    typealias Read = (record: LagReader.Record, lookUp: TimeLookUp)
 
-    private static let readsPerStep: Int = 16
-
-    private var pending: ArraySlice<Read>
+    private var pending: [Read]
     private(set) var found: [LagReader.Record: Timestamp] = [:]
 
-    init(_ reads: [Read]) { pending = reads[...] }
+    init(_ reads: [Read]) { pending = reads }
 
     func step() -> Bool {
-        for (record, reader, end) in pending.prefix(Self.readsPerStep) {
-            found[record] = firstTime(
-                in: (try? reader.batches(from: record.offset, maxBytes: 16 << 10)) ?? [], end: end)
-        }
-        pending = pending.dropFirst(Self.readsPerStep)
+        let step: TimeLookUp.Step? = try? pending[pending.count - 1].lookUp.step()
+        if step == .more { return true }
+        let record: LagReader.Record = pending.removeLast().record
+        if case .found(let first) = step { found[record] = first?.timestamp }
         return !pending.isEmpty
     }
 }
@@ -221,30 +203,4 @@ private final class LocalTimeReads: Work, @unchecked Sendable {
 package protocol OlderRecordTimes {
     /// Nil until it is known. It does not wait.
     func time(of record: LagReader.Record, in partition: Partition, _ local: LogReader) -> Timestamp?
-}
-
-/// The batch's first timestamp is at most a few milliseconds before that of a record in it.
-/// - Returns: nil if only markers, aborted transactions and empty batches are left before `end`.
-package func firstTime(in batches: [UInt8], end: Offset = Offset(.max)) -> Timestamp? {
-    // The batches that may be read. Those of a transaction count until its marker says otherwise.
-    var (readable, last, position): ([BatchHeader], BatchHeader?, Int) = ([], nil, 0)
-    while position < batches.count, let header = try? BatchHeader(batches.span.bytes, at: position),
-        header.baseOffset < end.value
-    {
-        let marker: TransactionMarker? = TransactionMarker(
-            batches.span.bytes.extracting(droppingFirst: position), header)
-        if marker?.isCommit == false {
-            readable.removeAll { $0.isTransactional && $0.producerID == header.producerID }
-        }
-        if !header.isControl, header.recordCount > 0 { readable.append(header) }
-        let isCommitted: Bool =
-            marker?.isCommit == true && readable.contains { $0.producerID == header.producerID }
-        (last, position) = (header, position + max(1, header.sizeInBytes))
-        if isCommitted || readable.first?.isTransactional == false { break }
-    }
-    guard let header = readable.first ?? last,
-        !readable.isEmpty || header.nextOffset < end.value && header.maxTimestamp > 0
-    else { return nil }
-    let hasBaseTimestamp = header.timestampType == .createTime && !header.hasDeleteHorizon
-    return Timestamp(milliseconds: max(0, hasBaseTimestamp ? header.baseTimestamp : header.maxTimestamp))
 }

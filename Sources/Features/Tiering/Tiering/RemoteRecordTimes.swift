@@ -21,9 +21,8 @@ final class RemoteRecordTimes: OlderRecordTimes {
         let reader = TieredReader(partition, local)
         func read(_ objects: RemoteObjects) throws(RemoteError) -> Timestamp? {
             defer { objects.readAhead = [] }
-            return firstTime(
-                in: try reader.remote(at: record.offset, objects)?.batches(from: record.offset, maxBytes: 1)
-                    .bytes ?? [])
+            return try reader.remote(at: record.offset, objects)?
+                .record(atOrAfter: 0, from: record.offset, skipsMarkers: true)?.timestamp
         }
         if let time = known[record] ?? (try? read(io.makeObjects())) { return time }
         guard loading.count < Self.loadingMax, loading.insert(record).inserted else { return nil }

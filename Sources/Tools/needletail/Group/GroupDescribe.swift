@@ -34,7 +34,7 @@ struct GroupDescribe: ParsableCommand {
             let lags = try session.lags(of: [(try session.committed(name), group.topicsRead)])[0]
             group.removeMissingPartitions(exists: Set(lags.map(\.place)).contains)
             if json { print(asJSON(group, lags)) } else { show(group, lags) }
-            PartitionLag.warnOfDeletedRecords(lags, group: name)
+            PartitionLag.warnOfCommitsOutsideLog(lags, group: name)
         }
         if failed { throw ExitCode.failure }
     }

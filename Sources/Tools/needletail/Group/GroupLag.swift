@@ -59,7 +59,7 @@ struct GroupLag: ParsableCommand {
             if watch, !json { clearScreen() }
             show(lags)
             // Each refresh of a table clears the screen.
-            if isFirst || !json { for (group, lags) in lags { PartitionLag.warnOfDeletedRecords(lags, group: group) } }
+            if isFirst || !json { for (group, lags) in lags { PartitionLag.warnOfCommitsOutsideLog(lags, group: group) } }
             isFirst = false
             guard watch else { return }
             fflush(nil)
@@ -93,10 +93,14 @@ extension PartitionLag {
     /// Committed, end, lag, age.
     var cells: [String] { [committed.map(String.init) ?? "-", end.map(String.init) ?? "-", records.map(String.init) ?? "-", ageText(age)] }
 
-    static func warnOfDeletedRecords(_ lags: [PartitionLag], group: String) {
+    static func warnOfCommitsOutsideLog(_ lags: [PartitionLag], group: String) {
         for lag in lags {
-            guard let committed = lag.committed, let start = lag.start, committed < start else { continue }
-            complain("warning: \(lag.place): offsets \(committed) to \(start - 1) were deleted before group \(group) committed them")
+            guard let committed = lag.committed, let start = lag.start, let end = lag.end else { continue }
+            if committed < start {
+                complain("warning: \(lag.place): offsets \(committed) to \(start - 1) were deleted before group \(group) committed them")
+            } else if committed > end {
+                complain("warning: \(lag.place): group \(group) has committed offset \(committed), but the log ends at \(end)")
+            }
         }
     }
 
