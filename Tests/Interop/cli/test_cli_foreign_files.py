@@ -117,6 +117,9 @@ def test_consume_finds_one_key_in_any_partition(cli, topic):
     cli.write(topic, *({"key": keys.get(n, "bob"), "value": str(n), "partition": n % 2} for n in range(3000)))
     assert sorted(cli("consume", topic, "--key", "alice").stdout.split()) == ["1200", "2301"]
     assert len(cli("consume", topic, "--key", "bob", "--count", 3).stdout.split()) == 3
+    assert "--decode" not in cli("consume", topic, "--key", "carol").stderr
+    cli.write(topic, {"key": "\0\0\0\0\x01\ncarol", "value": "v"})
+    assert "add --decode key" in cli("consume", topic, "--key", "carol").stderr
     cli("consume", topic, "--key", "alice", "--group", "g", code=64)
 
 

@@ -18,6 +18,8 @@ package final class RecordPrinter {
     package private(set) var printed: Int = 0
     /// Printed as they are.
     package private(set) var undecoded: Int = 0
+    /// A key that did not match begins like one with a schema id, and was not decoded.
+    package private(set) var sawEncodedKey: Bool = false
     package private(set) var decoderFailure: (any Error)?
     package private(set) var output: Output = Output(waits: false)
     private let format: RecordFormat
@@ -109,6 +111,7 @@ package final class RecordPrinter {
             if range.count == key.utf8.count, bytes[range].elementsEqual(key.utf8) { return true }
             do {
                 guard let text = try decoder?.key(of: record.view, of: place.topic, in: bytes) else {
+                    if range.count > 5, bytes[range.lowerBound] <= 1 { sawEncodedKey = true }
                     return false
                 }
                 return text.exact == key.exact || text.exact == Escape.json(key).exact

@@ -121,6 +121,7 @@ struct ConsumeCommand: ParsableCommand {
         let printer = RecordPrinter(format: format, decoder: decoder, key: key, countMax: count, commits: group != nil)
         try Consumption(session, tls: try connection.config.load().kafkaTLS, printer, self, transactions).run()
         if verbose { complain("\(printer.printed) records from \(names.joined(separator: ", "))") }
+        if printer.printed == 0, printer.sawEncodedKey { complain("no key matched; if the keys have a schema, add --decode key") }
         // Last, so that a group has committed the records that were printed.
         if let failure = printer.decoderFailure { throw failure }
         if printer.undecoded > 0 { throw Failure.failed("\(CommandSupport.count(printer.undecoded, "record")) could not be decoded") }
