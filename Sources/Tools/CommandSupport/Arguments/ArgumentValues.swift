@@ -33,21 +33,28 @@ package struct ByteSize: ExpressibleByArgument {
 package struct TimeSpan: ExpressibleByArgument {
     package static let unitNames: String = "ms, s, m, h and d"
 
+    private static let units: [(name: String, ms: Int64)] = [
+        ("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000),
+    ]
+
     package let milliseconds: Int64
 
     package init(milliseconds: Int64) { self.milliseconds = milliseconds }
 
     package init?(argument: String) {
-        let units: [(String, Double)] = [
-            ("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000), ("", 1_000),
-        ]
-        guard let (unit, factor) = units.first(where: { argument.hasSuffix($0.0) }),
+        guard let (unit, ms) = (Self.units + [("", 1_000)]).first(where: { argument.hasSuffix($0.0) }),
+            case let factor = Double(ms),
             let number = Double(argument.dropLast(unit.count)), number >= 0, number * factor < 1e12
         else { return nil }
         milliseconds = Int64(number * factor)
     }
 
-    package var defaultValueDescription: String { "\(Double(milliseconds) / 1000)s" }
+    package var defaultValueDescription: String {
+        guard milliseconds != 0, let unit = Self.units.last(where: { milliseconds % $0.ms == 0 }) else {
+            return "0s"
+        }
+        return "\(milliseconds / unit.ms)\(unit.name)"
+    }
 }
 
 /// `name=value`, as in `--header`.
