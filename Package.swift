@@ -193,7 +193,7 @@ let modules: [Module] = [
     Module("Tools/SchemaGenerator", optimize: .off),
     Module("Tools/SchemaTool", optimize: .off, uses: "ArgumentParser Client ClientRuntime CommandSupport JSONValues Records SchemaClient SchemaModel Schemas Vocabulary"),
     Module("Tools/TestSeeds", optimize: .off),
-    Module("Tools/needletail", kind: .program, optimize: .off, uses: "Admin ArgumentParser Assembly Authentication BackupAdmin BalancePlanner Balancing BalancingAdmin BenchTool BrokerRuntime CLinux COldGlibc CVersion Client ClientRuntime ClientSessions CommandSupport CommitLog ConfigSources Configuration Coordination Cryptography HTTPClients Host JSONValues Logging Messages Metadata MetadataLog MirrorTool NodeSetup ObjectStores PlacementAdmin Platform Ports Principals QueueTool Records RemoteLog SchemaTool SecurityAdmin Server SystemCalls TLS Telemetry Vocabulary WebConsole Wire ZnodeArchive ZooKeeper"),
+    Module("Tools/needletail", kind: .program, optimize: .off, uses: "Admin ArgumentParser Assembly Authentication BackupAdmin BalancePlanner Balancing BalancingAdmin BenchTool BrokerRuntime CLinux COldGlibc CVersion Client ClientRuntime ClientSessions CommandSupport CommitLog ConfigSources Configuration Coordination CoreProperties Cryptography HTTPClients Host JSONValues Logging Messages Metadata MetadataLog MirrorTool NodeSetup ObjectStores PlacementAdmin Platform Ports Principals QueueTool Records RemoteLog SchemaTool SecurityAdmin Server SystemCalls TLS Telemetry Vocabulary WebConsole Wire ZnodeArchive ZooKeeper"),
     Module("Tools/schemagen", kind: .program, optimize: .off, uses: "SchemaGenerator"),
     Module("Tools/simulate", kind: .program, optimize: .off, uses: "ArgumentParser CSingleThread Simulation SystemCalls Vocabulary"),
 

@@ -27,12 +27,6 @@ package struct RetentionPreview {
         package let name: String
         package let before: TopicRetention
         package let after: TopicRetention
-
-        /// Whether or not the topic has such records yet.
-        package var keepsLess: Bool {
-            after.compacts && !before.compacts || after.bytes < before.bytes || after.ageMs < before.ageMs
-                || after.shortensTaskAge(of: before) || before.isTiered && !after.isTiered
-        }
     }
 
     private typealias Config = DescribeConfigsResponse.DescribeConfigsResourceResult

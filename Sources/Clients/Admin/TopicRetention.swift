@@ -4,6 +4,8 @@ package import Messages
 package struct TopicRetention: Equatable {
     /// Kafka's and Needletail's built-in retention.ms.
     package static let defaultAgeMs: Int64 = 604_800_000
+    /// Without share.retention.max.ms, unfinished tasks outlive retention.ms by this.
+    private static let taskGraceMs: Int64 = 14 * 86_400_000
 
     private var configs: [String: String]
 
@@ -20,11 +22,11 @@ package struct TopicRetention: Equatable {
     package var bytes: Int64 { limit("retention.bytes") }
     package var ageMs: Int64 { limit("retention.ms") }
     /// For a share group's unfinished tasks.
-    package var taskAgeMs: Int64 { Int64(text("share.retention.max.ms")).map { max(ageMs, $0) } ?? ageMs }
-    /// A group can hold back retention without that config, so its first value may be shorter.
-    package func shortensTaskAge(of before: TopicRetention) -> Bool {
-        let name: String = "share.retention.max.ms"
-        return taskAgeMs < (before.configs[name] == nil && configs[name] != nil ? .max : before.taskAgeMs)
+    package var taskAgeMs: Int64 {
+        guard let age = Int64(text("share.retention.max.ms")), age >= 0 else {
+            return min(ageMs, .max - Self.taskGraceMs) + Self.taskGraceMs
+        }
+        return max(ageMs, age)
     }
 
     /// A new record with an older timestamp is acknowledged, and then deleted at the next retention check.

@@ -1,5 +1,6 @@
 import Admin
 import Client
+import ClientRuntime
 import CommandSupport
 import Configuration
 import CoreProperties
@@ -43,8 +44,31 @@ struct DeadLetterSetup {
         guard let result = created else { return "the broker's response names no topic" }
         switch ErrorCode.of(result.errorCode) {
         case .none: return nil
-        case .topicAlreadyExists: return try queues.problem(ofDeadLetterTopic: topic, reading: [source])
+        case .topicAlreadyExists:
+            if let problem = try queues.problem(ofDeadLetterTopic: topic, reading: [source]) {
+                return problem
+            }
+            try removeInheritedLimits(queues)
+            return nil
         case let code: return topicProblem(topic, code, result.errorMessage)
+        }
+    }
+
+    /// A limit that was set on the topic itself stays.
+    private func removeInheritedLimits(_ queues: QueueSession) throws {
+        let request: DescribeConfigsRequest = AdminRequests.describeTopicConfigs(
+            [topic], keys: ["retention.ms", "retention.bytes"])
+        let limits: [(name: String, value: String)] = try queues.session.call(request).results.flatMap(
+            \.configs
+        )
+        .filter { $0.configSource != ConfigSource.topic.rawValue && $0.value != "-1" }.map { ($0.name, "-1") }
+        if limits.isEmpty { return }
+        let response: IncrementalAlterConfigsResponse = try queues.session.call(
+            AdminRequests.alterTopicConfigs(topic, set: limits, delete: []))
+        if response.responses.contains(where: { $0.errorCode != 0 }) {
+            complain(
+                "warning: retention deletes the dead tasks in \(topic); to keep them, set its retention.ms and retention.bytes to -1"
+            )
         }
     }
 }

@@ -138,6 +138,13 @@ struct QueueCreate: ParsableCommand {
         return (isNew, letters.topic)
     }
 
+    /// Only the topic and the group's position.
+    func createWithoutDeadLetters(_ queues: QueueSession) throws {
+        _ = try createTopic(queues.session)
+        let group: String = group ?? topic
+        try start(group, queues, isAtOldest: QueueSettings(of: group, queues)?.startsAtOldest == true)
+    }
+
     /// - Returns: false if it exists.
     private func createTopic(_ session: AdminSession) throws -> Bool {
         let request = AdminRequests.createTopics(
@@ -170,7 +177,11 @@ struct QueueCreate: ParsableCommand {
         let isSet =
             try config.contains { $0.name == name } || queues.topicSetting(name, of: topic) != nil
         guard maxAge != nil || !isSet && !groupHolds else { return }
-        let value = "\(maxAge?.milliseconds ?? Self.defaultMaxAgeMs)"
+        // Other groups may rely on the present age.
+        let present: Int64 = TopicRetention(
+            try queues.session.call(AdminRequests.describeTopicConfigs([topic])).results.flatMap(\.configs)
+        ).taskAgeMs
+        let value = "\(maxAge?.milliseconds ?? max(Self.defaultMaxAgeMs, present == .max ? 0 : present))"
         let request = AdminRequests.alterTopicConfigs(topic, set: [(name, value)], delete: [])
         let response = try queues.session.call(request)
         guard let refusal = response.responses.first(where: { $0.errorCode != 0 }) else { return }

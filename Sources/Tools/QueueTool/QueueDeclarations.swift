@@ -4,123 +4,162 @@ import Client
 package import CommandSupport
 import Configuration
 import Messages
+import Metadata
 import Shares
 import Vocabulary
 
 /// The section `queues` of an application's file.
 package struct QueueDeclarations {
+    private struct Queue {
+        let entry: Declaration
+        let command: QueueCreate
+
+        var group: String { command.group ?? command.topic }
+    }
+
     private static let options: [String] = [
         "group", "attempts", "backoff", "task-timeout", "dead-letter-topic",
     ]
+    private static let letterSetting: String = QueueProperties.deadLetterTopic.name
 
-    private let queues: [(entry: Declaration, command: QueueCreate, configs: [ConfigPair])]
+    private var queues: [Queue] = []
+    /// By group and name, from all of the group's entries.
+    private var settings: [ExactText: [String: ConfigPair]] = [:]
 
     package init(_ file: Declaration) throws {
-        var groups: Set<[ExactText]> = []
-        var settings: [[ExactText]: String] = [:]
-        queues = try file.items("queues", keys: ["topic"] + Self.options + ["order-by-key", "config"]).map {
-            entry in
+        var seen: Set<[ExactText]> = []
+        let keys: [String] = ["topic"] + Self.options + ["dead-letters", "order-by-key", "config"]
+        for entry in try file.items("queues", keys: keys) {
             let order: [String] =
                 try entry.flag("order-by-key").map { [$0 ? "--order-by-key" : "--no-order-by-key"] } ?? []
             let command: QueueCreate = try entry.parse(
                 as: QueueCreate.self, options: Self.options, last: order + ["--", entry.required("topic")])
-            guard groups.insert([(command.group ?? command.topic).exact, command.topic.exact]).inserted else {
+            let queue: Queue = Queue(entry: entry, command: command)
+            if let problem = TopicName.problem(command.topic) { throw entry.problem(problem) }
+            guard seen.insert([queue.group.exact, command.topic.exact]).inserted else {
                 throw entry.problem("this queue is listed twice")
             }
             let configs: [ConfigPair] = try entry.configs()
-            if let twice = configs.first(where: { command.chosenSettings[$0.name] != nil }) {
-                throw entry.problem("another key of this entry already sets \(twice.name)")
+            guard !configs.contains(where: { $0.name == Self.letterSetting }) else {
+                throw entry.problem(
+                    "use the key dead-letter-topic, or 'dead-letters: false', instead of \(Self.letterSetting)"
+                )
             }
-            let letters: [(String, String)] =
-                command.deadLetterTopic.map { [("dead-letter-topic", $0)] } ?? []
-            for (name, value) in command.chosenSettings.map({ ($0.key, $0.value) })
-                + configs.map({ ($0.name, $0.value) }) + letters
-            where settings.updateValue(value, forKey: [(command.group ?? command.topic).exact, name.exact])
-                ?? value != value
+            let letters: [String?] = [
+                command.deadLetterTopic, try entry.flag("dead-letters") == false ? "" : nil,
+            ]
+            let options: [String] =
+                command.chosenSettings.map { "\($0)=\($1)" }
+                + letters.compactMap { $0.map { "\(Self.letterSetting)=\($0)" } }
+            for pair in options.compactMap(ConfigPair.init) + configs
+            where settings[queue.group.exact, default: [:]].updateValue(pair, forKey: pair.name)?.matches(
+                pair.value) == false
             {
-                throw entry.problem("an earlier entry gives this group another \(name)")
+                throw entry.problem("the file gives group \(queue.group) two values of \(pair.name)")
             }
-            return (entry, command, configs)
+            queues.append(queue)
         }
+    }
+
+    /// Empty for none.
+    private func letterTopic(of group: String, current: String?) -> String {
+        settings[group.exact]?[Self.letterSetting]?.value
+            ?? DeadLetterSetup(group: group, topic: current == "" ? nil : current).topic
     }
 
     /// What their topics get at their creation, unless the file says otherwise.
     package var topicDefaults: [String: [(String, String)]] {
-        queues.map(\.command).reduce(into: [:]) { defaults, queue in
-            defaults[queue.topic] = defaults[queue.topic] ?? QueueCreate.topicConfigs
-            let letters: DeadLetterSetup = DeadLetterSetup(
-                group: queue.group ?? queue.topic, topic: queue.deadLetterTopic)
-            defaults[letters.topic] = DeadLetterSetup.topicConfigs.map { ($0.name, $0.value) }
+        queues.reduce(into: [:]) { defaults, queue in
+            defaults[queue.command.topic] = defaults[queue.command.topic] ?? QueueCreate.topicConfigs
+            defaults[letterTopic(of: queue.group, current: nil)] = DeadLetterSetup.topicConfigs.map {
+                ($0.name, $0.value)
+            }
         }
     }
 
-    /// - Parameter configured: the topics to which the file gives configs, and which may so become fit for dead letters.
-    package func plan(_ plan: inout Plan, configured: Set<String>, _ connection: ConnectionOptions) throws {
+    /// - Parameter letterTopics: those that the file's section `topics` makes fit for dead letters.
+    package func plan(_ plan: inout Plan, letterTopics: Set<String>, _ connection: ConnectionOptions) throws {
         if queues.isEmpty { return }
         let session: QueueSession = try QueueSession(connection)
-        let settings: [QueueSettings?] = try queues.map {
-            try QueueSettings(of: $0.command.group ?? $0.command.topic, session)
+        var (stored, letters): ([ExactText: QueueSettings], [ExactText: String]) = ([:], [:])
+        for queue in queues where letters[queue.group.exact] == nil {
+            let current: QueueSettings? = try QueueSettings(of: queue.group, session)
+            stored[queue.group.exact] = current
+            letters[queue.group.exact] = letterTopic(of: queue.group, current: current?[Self.letterSetting])
         }
-        let letterTopics: [String] = zip(queues.map(\.command), settings).map { command, current in
-            let chosen: String? = command.deadLetterTopic ?? current?[QueueProperties.deadLetterTopic.name]
-            return DeadLetterSetup(group: command.group ?? command.topic, topic: chosen == "" ? nil : chosen)
-                .topic
-        }
+        let allLetters: Set<String> = Set(letters.values).subtracting([""])
         let view: ClusterView = try session.session.refresh(
-            topics: queues.map(\.command.topic) + letterTopics)
-        for (index, (entry, parsed, configs)) in queues.enumerated() {
-            var command: QueueCreate = parsed
-            command.connection = connection
-            let (group, letters): (String, String) = (command.group ?? command.topic, letterTopics[index])
-            guard let current = settings[index] else {
+            topics: queues.map(\.command.topic) + allLetters.sorted())
+        var planned: Set<ExactText> = []
+        // A queue that reads dead letters must not create their topic.
+        for queue in queues.filter({ !allLetters.contains($0.command.topic) })
+            + queues.filter({ allLetters.contains($0.command.topic) })
+        {
+            let (entry, group, topic): (Declaration, String, String) = (
+                queue.entry, queue.group, queue.command.topic
+            )
+            guard let current = stored[group.exact], let letters = letters[group.exact] else {
                 plan.refuse(
                     entry, "cannot read the settings of group \(group) (needs describe-configs on it)")
                 continue
             }
-            let wanted: [ConfigPair] =
-                command.chosenSettings.sorted(by: <).compactMap { ConfigPair(argument: "\($0)=\($1)") }
-                + configs
-            let changes: [(name: String, value: String)] = wanted.filter {
-                !$0.matches(current[$0.name]) || !current.isChosen($0.name)
-            }.map { ($0.name, $0.value) }
+            let isFirst: Bool = planned.insert(group.exact).inserted
+            let hasLetterTopic: Bool = !view.partitions(of: letters).isEmpty
+            let needsLetters: Bool =
+                isFirst && letters != "" && (letters != current[Self.letterSetting] || !hasLetterTopic)
             let exists: Bool =
-                try !view.partitions(of: command.topic).isEmpty
+                try !view.partitions(of: topic).isEmpty
                 && (!current.startsAtOldest
-                    || session.partitions(of: group).contains { $0.place.topic == command.topic })
+                    || session.partitions(of: group).contains { $0.place.topic == topic })
             if try !exists && session.isOtherGroup(group) {
                 plan.refuse(entry, WorkerSetup.otherGroupProblem(group))
-            } else if !changes.isEmpty, let problem = try session.set(changes, for: group, validateOnly: true)
-            {
-                plan.refuse(entry, "group \(group): \(problem)")
+                continue
             }
-            if exists, current.keepsTasks(after: []), !current.keepsTasks(after: changes) {
-                plan.requireConfirmation(
-                    entry, "retention could then delete the unfinished tasks of \(group)")
-            }
-            let hasLetters: Bool = !view.partitions(of: letters).isEmpty
-            let needsLetters: Bool =
-                letters == current[QueueProperties.deadLetterTopic.name]
-                ? !hasLetters : command.deadLetterTopic != nil
-            if !exists || needsLetters {
+            if letters != "", !exists || needsLetters {
                 if let problem = ShareConfig.problem(ofName: letters, prefix: "") {
                     plan.refuse(entry, "\(problem); choose a name with dead-letter-topic")
-                } else if hasLetters, !configured.contains(letters),
-                    let problem = try session.problem(ofDeadLetterTopic: letters, reading: [command.topic])
+                } else if hasLetterTopic, !letterTopics.contains(letters),
+                    let problem = try session.problem(ofDeadLetterTopic: letters, reading: [topic])
                 {
                     plan.refuse(entry, problem)
                 }
             }
-            let lines: [String] =
-                exists
-                ? changes.map { "queue \(group): \($0) from \(current[$0] ?? "unset") to \($1)" }
-                    + (needsLetters ? ["queue \(group): dead-letter topic \(letters)"] : [])
-                : ["create queue \(group) on topic \(command.topic)"]
+            let changed: [ConfigPair] = isFirst ? changedSettings(of: group, current) : []
+            // `QueueCreate` names a dead-letter topic once that exists.
+            let changes: [(name: String, value: String)] = changed.filter {
+                $0.name != Self.letterSetting || letters == ""
+            }
+            .map { ($0.name, $0.value) }
+            if !changes.isEmpty, let problem = try session.set(changes, for: group, validateOnly: true) {
+                plan.refuse(entry, "group \(group): \(problem)")
+            }
+            var lines: [String] = exists ? [] : ["create queue \(group) on topic \(topic)"]
+            if try exists || !changed.isEmpty && session.describe(group) != nil {
+                lines += changed.map { plan.check($0, from: current[$0.name], of: "queue \(group)", entry) }
+            }
+            if exists, needsLetters { lines.append("queue \(group): dead-letter topic \(letters)") }
+            var command: QueueCreate = queue.command
+            (command.connection, command.deadLetterTopic) = (connection, letters)
             plan.add(lines) {
                 if !changes.isEmpty, let problem = try session.set(changes, for: group) {
                     throw entry.problem(problem)
                 }
-                if !exists || needsLetters { _ = try command.create(session) }
+                guard !exists || needsLetters else { return }
+                if letters == "" {
+                    try command.createWithoutDeadLetters(session)
+                } else {
+                    _ = try command.create(session)
+                }
             }
+        }
+    }
+
+    /// Without a first dead-letter topic, which replaces nothing.
+    private func changedSettings(of group: String, _ current: QueueSettings) -> [ConfigPair] {
+        settings[group.exact, default: [:]].values.sorted { $0.name < $1.name }.filter {
+            $0.name == Self.letterSetting
+                ? !["", $0.value].contains(current[$0.name] ?? "")
+                : !$0.matches(current[$0.name]) || !current.isChosen($0.name)
         }
     }
 
@@ -130,18 +169,15 @@ package struct QueueDeclarations {
             let own: [DescribeConfigsResponse.DescribeConfigsResourceResult] = try session.session.configs(
                 AdminRequests.groupResource, group
             ).filter { $0.configSource == ConfigSource.group.rawValue }.sorted { $0.name < $1.name }
-            let letters: String = QueueProperties.deadLetterTopic.name
+            let letters: String? = own.first { $0.name == letterSetting && $0.value != "" }?.value
             return try Set(session.partitions(of: group).map(\.place.topic)).sorted().map { topic in
                 YAMLNode(entries: [
                     ("topic", YAMLNode(topic)), ("group", YAMLNode(group)),
-                    (
-                        "dead-letter-topic",
-                        own.first { $0.name == letters && $0.value != "" }?.value.map { YAMLNode($0) }
-                    ),
+                    letters.map { ("dead-letter-topic", YAMLNode($0)) } ?? ("dead-letters", YAMLNode(false)),
                     (
                         "config",
                         YAMLNode(
-                            entries: own.filter { $0.name != letters }.map {
+                            entries: own.filter { $0.name != letterSetting }.map {
                                 ($0.name, $0.value.map { YAMLNode($0) })
                             })
                     ),

@@ -23,14 +23,6 @@ struct QueueSettings {
             || self[QueueProperties.autoOffsetReset.name] == "earliest"
     }
 
-    /// Whether unfinished tasks hold back retention. Kafka's defaults do not.
-    func keepsTasks(after changes: [(name: String, value: String)]) -> Bool {
-        func new(_ name: String) -> String? { changes.first { $0.name == name }?.value.lowercased() }
-        let name: String = QueueProperties.keepsTasks.name
-        if let value = new(name) { return value == "true" }
-        return self[name] == "true" && (isChosen(name) || new(QueueProperties.defaults.name) != "kafka")
-    }
-
     /// Whether it was set on the group or on the brokers.
     func isChosen(_ name: String) -> Bool { configs.contains { $0.name == name && !$0.isDefault } }
 }

@@ -96,30 +96,50 @@ package struct SchemaDeclarations {
                 $0[$1.subject.exact, default: 0] += 1
             }
             // The registry cannot check a schema against changes that are only planned.
-            var (changing, seen, unchecked): (Set<ExactText>, Set<ExactText>, Set<ExactText>) = ([], [], [])
+            var (changing, seen): (Set<ExactText>, Set<ExactText>) = ([], [])
             var (numbers, planned): ([[ExactText]: Int32], Set<[ExactText]>) = ([:], [])
+            // These get their level after their versions, whose history may have been written under other levels.
+            var (unchecked, suspended): ([ExactText: String], [ExactText: String]) = ([:], [:])
+            func setLevel(_ level: String, of subject: String) throws {
+                try registry.send("PUT", ["config", subject], body: ["compatibility": .string(level)])
+            }
             for schema in schemas {
-                let (subject, level): (String, String?) = (schema.subject, levels[schema.subject.exact])
-                func send(_ method: String, _ path: [String], _ body: JSON) throws -> JSON {
-                    do { return try registry.send(method, path, body: body) } catch {
-                        throw schema.entry.problem("\(subject): \(error)")
+                let subject: String = schema.subject
+                /// A failure leaves no subject unchecked. After a kill, the level NONE lets the next run go on.
+                func add(_ line: String, _ perform: @escaping () throws -> Void) {
+                    plan.add([line]) {
+                        do { try perform() } catch {
+                            for (other, level) in suspended { try setLevel(level, of: other.text) }
+                            throw schema.entry.problem("\(subject): \(error)")
+                        }
                     }
                 }
-                func set(_ level: String) throws {
-                    _ = try send("PUT", ["config", subject], ["compatibility": .string(level)])
-                }
-                if let level, seen.insert(subject.exact).inserted {
-                    // The history of a new subject may have been written under other levels.
-                    if remaining[subject.exact] != 1,
-                        try Self.ifFound({ try registry.versions(of: subject) }) == nil
-                    {
-                        unchecked.insert(subject.exact)
-                    } else if try registry.settings(of: subject).compatibility != level {
+                if let level = levels[subject.exact], seen.insert(subject.exact).inserted {
+                    let isNew: Bool = try Self.ifFound { try registry.versions(of: subject) } == nil
+                    let old: String = try registry.settings(of: subject).compatibility
+                    let line: String = "subject \(subject): compatibility from \(old) to \(level)"
+                    if remaining[subject.exact] != 1, isNew || old == "NONE" && level != old {
+                        unchecked[subject.exact] = line
+                    } else if old != level {
                         changing.insert(subject.exact)
-                        plan.add(["subject \(subject): compatibility \(level)"]) { try set(level) }
+                        add(line) { try setLevel(level, of: subject) }
+                        if !isNew, !Self.checks(of: level).isSuperset(of: Self.checks(of: old)) {
+                            plan.requireConfirmation(
+                                schema.entry, "\(line) allows schemas that are refused now")
+                        }
                     }
                 }
                 remaining[subject.exact, default: 0] -= 1
+                defer {
+                    if remaining[subject.exact] == 0, let line = unchecked[subject.exact],
+                        let level = levels[subject.exact]
+                    {
+                        add(line) {
+                            try setLevel(level, of: subject)
+                            suspended[subject.exact] = nil
+                        }
+                    }
+                }
                 if !schema.source.references.contains(where: { planned.contains(schema.label(of: $0)) }) {
                     if let found = try Self.ifFound({
                         try registry.send("POST", ["subjects", subject], body: schema.body(numbers))
@@ -146,26 +166,29 @@ package struct SchemaDeclarations {
                         plan.refuse(schema.entry, problem)
                     }
                 }
+                if try registry.settings(of: subject).mode.hasPrefix("READONLY") {
+                    plan.refuse(schema.entry, "subject \(subject) is read-only")
+                }
                 changing.insert(subject.exact)
-                let suspended: String? = unchecked.contains(subject.exact) ? level : nil
                 if let label = schema.label { planned.insert(label) }
-                plan.add(["register a version of \(subject)"]) {
-                    // The level returns after each version, so that a failure leaves no subject unchecked.
-                    if suspended != nil { try set("NONE") }
-                    let result: Result<JSON, any Error> = Result {
-                        try send("POST", ["subjects", subject, "versions"], schema.body(numbers))
+                add("register a version of \(subject)") {
+                    if unchecked[subject.exact] != nil {
+                        suspended[subject.exact] = levels[subject.exact]
+                        try setLevel("NONE", of: subject)
                     }
-                    if let suspended { try set(suspended) }
-                    let response: JSON = try result.get()
+                    let response: JSON = try registry.send(
+                        "POST", ["subjects", subject, "versions"], body: schema.body(numbers))
                     if let label = schema.label {
                         numbers[label] = response["version"]?.integer.map { Int32(clamping: $0) }
                     }
                 }
-                if let level, remaining[subject.exact] == 0, unchecked.contains(subject.exact) {
-                    plan.add(["subject \(subject): compatibility \(level)"]) {}
-                }
             }
         }
+    }
+
+    private static func checks(of level: String) -> Set<Substring> {
+        Set(level.split(separator: "_").flatMap { $0 == "FULL" ? ["BACKWARD", "FORWARD"] : [$0] })
+            .subtracting(["NONE"])
     }
 
     /// An invalid schema is not found either.

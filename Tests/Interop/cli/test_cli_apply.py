@@ -76,9 +76,16 @@ def test_an_export_matches_its_cluster_and_builds_another(cli, make_broker, exam
         ("topics: [{name: new}, {name: orders, config: {retention.ms: 1h}}]", "delete records", True),
         ("topics: [{name: new}, {name: orders, config: {cleanup.policy: [compact, delete]}}]", "delete records", True),
         ("topics: [{name: new}]\nqueues: [{topic: emails, group: mailers, config: {share.keep.tasks.enable: false}}]",
-         "unfinished tasks", True),
+         "weaken a guarantee", True),
         ("topics: [{name: new}]\nqueues: [{topic: emails, group: mailers, config: {share.defaults: kafka}}]",
-         "unfinished tasks", True),
+         "weaken a guarantee", True),
+        ("queues: [{topic: new, group: mailers, config: {share.defaults: ' kafka'}}]", "share.defaults", True),
+        ("queues: [{topic: emails, group: mailers, dead-letter-topic: other}]", "mailers.dead to other", True),
+        ("queues: [{topic: emails, group: mailers, dead-letters: false}]", "from mailers.dead", True),
+        ("schemas: [{subject: orders-value, file: ORDER, compatibility: backward}]", "from FULL to BACKWARD", True),
+        ("topics: [{name: new}]\nqueues: [{topic: bad name}]", "bad name", False),
+        ("topics: [{name: orders, config: {segment.ms: 1d}}]\nqueues: [{topic: q, dead-letter-topic: orders}]",
+         "dead-letter topic", False),
         ("topics: [{name: new}]\nqueues: [{topic: q, dead-letter-topic: orders}]", "dead-letter topic", False),
         ("topics: [{name: new}, {name: orders, partitions: 2}]", "cannot fall", False),
         ("topics: [{name: new}, {name: orders, config: {retention: 1}}]", "retention", False),
@@ -94,7 +101,7 @@ def test_an_export_matches_its_cluster_and_builds_another(cli, make_broker, exam
 )
 def test_a_refused_entry_changes_nothing(cli, example, change, cause, can_confirm):
     cli("apply", example)
-    before = cli("export").stdout
+    before, change = cli("export").stdout, change.replace("ORDER", str(example.with_name("order.avsc")))
     assert cause in cli("apply", "-", stdin=change, code=1).stderr
     assert cli("export").stdout == before
     cli("apply", "-", "--yes", stdin=change, code=0 if can_confirm else 1)
@@ -146,15 +153,71 @@ def test_a_queue_can_have_a_dead_letter_topic_of_the_file(cli):
     assert "retention.ms: -1" in cli("export").stdout
 
 
-@pytest.mark.parametrize("name", ["min.compaction.lag.ms", "delete.retention.ms"])
-def test_earlier_compaction_needs_confirmation(cli, name):
-    def file(value):
-        return json.dumps({"topics": [{"name": "t", "config": {"cleanup.policy": "compact", name: value}}]})
+SAFER_AND_RISKIER = {
+    "retention.ms": (-1, "1d"),
+    "retention.bytes": ("2GB", "1GB"),
+    "cleanup.policy": (["delete", "delete"], ["compact", "delete"]),
+    "min.compaction.lag.ms": ("30d", "0\n"),
+    "max.compaction.lag.ms": ("30d", "1s"),
+    "min.cleanable.dirty.ratio": (0.6, 0),
+    "delete.retention.ms": ("30d", 0),
+    "share.retention.max.ms": ("30d", 0),
+    "min.insync.replicas": (2, 1),
+    "write.caching": (False, True),
+    "unclean.leader.election.enable": (False, True),
+    "deletion.protection.enable": (True, False),
+    "errors.deadletterqueue.group.enable": (True, False),
+    "remote.log.copy.disable": (False, True),
+    "message.timestamp.type": ("LogAppendTime", "CreateTime"),
+}
 
-    cli("apply", "-", stdin=file("30d"))
-    cli("apply", "-", stdin=file("31d"))
-    assert "--yes" in cli("apply", "-", stdin=file(0), code=1).stderr
-    cli("apply", "-", "--yes", stdin=file(0))
+
+def test_only_changes_that_are_known_to_be_safe_need_no_confirmation(cli):
+    def file(side, **more):
+        topics = [{"name": name, "config": {name: values[side]} | more} for name, values in SAFER_AND_RISKIER.items()]
+        return json.dumps({"topics": topics})
+
+    cli("apply", "-", stdin=file(1))
+    cli("apply", "-", stdin=file(0, **{"compression.type": "zstd", "segment.bytes": "64MiB"}))
+    cli("apply", "-", "--dry-run", stdin=file(0))
+    refused = re.findall(r"topic (\S+): \1 from .* pass --yes", cli("apply", "-", stdin=file(1), code=1).stderr)
+    assert refused == list(SAFER_AND_RISKIER)
+    cli("apply", "-", "--yes", stdin=file(1))
+    cli("apply", "-", "--dry-run", stdin=file(1))
+
+
+def test_a_queue_is_completed_in_any_order(cli):
+    cli("topic", "create", "old.dead", "-c", "errors.deadletterqueue.group.enable=true")
+    cli("apply", "-", stdin="queues: [{topic: plain, dead-letters: false, config: {share.defaults: kafka}}]")
+    exported = cli("export", "--only", "queues").stdout
+    assert "dead-letters: false" in exported and "plain.dead" not in cli("topic", "list").stdout
+    cli("apply", "-", "--dry-run", stdin=exported)
+    file = "queues: [{topic: q.dead, group: triage}, {topic: q}, {topic: old}, {topic: plain}]"
+    cli("apply", "-", stdin=file)
+    cli("apply", "-", "--dry-run", stdin=file)
+    for name in "q.dead", "old.dead", "plain.dead":
+        cli("apply", "-", "--dry-run", stdin=f"topics: [{{name: {name}, config: {{retention.ms: -1}}}}]")
+
+
+def test_a_new_group_does_not_shorten_the_hold_on_other_groups_tasks(cli):
+    cli("apply", "-", stdin="topics: [{name: q, config: {retention.ms: 90d}}]\nqueues: [{topic: q}]")
+    cli("apply", "-", stdin="queues: [{topic: q, group: other, config: {share.defaults: kafka}}]")
+    assert f"share.retention.max.ms: {104 * 86_400_000}" in cli("export", "--only", "topics").stdout
+
+
+def test_an_export_leaves_out_a_mirrors_state(cli):
+    cli("topic", "create", "copy", "-c", "mirror.source=elsewhere")
+    assert "mirror" not in cli("export", "--only", "topics").stdout
+
+
+def test_a_run_that_was_killed_within_a_subjects_history_can_be_repeated(cli):
+    entries = [{"subject": "s", "format": "avro", "schema": f'"{kind}"', "compatibility": "full"}
+               for kind in ("int", "string", "long")]
+    cli("apply", "-", stdin=json.dumps({"schemas": [entries[0] | {"compatibility": "none"}]}))
+    cli("apply", "-", stdin=(file := json.dumps({"schemas": entries})))
+    cli("apply", "-", "--dry-run", stdin=file)
+    assert len(cli.objects("schema", "list", "s")) == 3
+    assert cli.objects("schema", "config", "s")[0]["compatibility"] == "FULL"
 
 
 def test_a_queue_keeps_the_files_settings_and_gets_a_deleted_dead_letter_topic_back(cli):

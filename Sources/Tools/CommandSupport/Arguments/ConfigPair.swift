@@ -14,16 +14,16 @@ package struct ConfigPair: ExpressibleByArgument {
     }
 
     /// Whether a broker's spelling of a value means the same as this one.
-    package func matches(_ stored: String?) -> Bool {
-        func parts(_ text: String) -> [String] {
-            text.split(separator: ",").map { String($0).trimmed }.map {
-                Int64($0).map(String.init) ?? Double($0).map {
-                    Int64(exactly: $0).map(String.init) ?? "\($0)"
-                }
-                    ?? Bool($0.lowercased()).map(String.init) ?? $0
-            }.sorted()
+    package func matches(_ stored: String?) -> Bool { stored.map(Self.items) == Self.items(of: value) }
+
+    /// In one spelling.
+    static func items(of text: String) -> Set<String> {
+        func spelling(_ item: String) -> String {
+            if let number = Int64(item) { return "\(number)" }
+            if let number = Double(item) { return Int64(exactly: number).map { "\($0)" } ?? "\(number)" }
+            return Bool(item.lowercased()).map { "\($0)" } ?? item
         }
-        return stored.map(parts) == parts(value)
+        return Set(text.split(separator: ",").map { spelling(String($0).trimmed) })
     }
 
     /// Nil leaves the text to the broker. A fraction of a unit is never rounded to 0, which would delete everything.

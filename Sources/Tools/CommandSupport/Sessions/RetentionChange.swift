@@ -73,7 +73,7 @@ package struct RetentionChange {
     private func unreadRecords(in topics: [RetentionPreview.Topic]) throws -> [String] {
         let shorter: [RetentionPreview.Topic] = topics.filter {
             $0.after.bytes < $0.before.bytes || $0.after.ageMs < $0.before.ageMs
-                || $0.after.shortensTaskAge(of: $0.before)
+                || $0.after.taskAgeMs < $0.before.taskAgeMs
         }
         if shorter.isEmpty { return [] }
         let unread: TopicBacklogs = try TopicBacklogs(of: shorter.map(\.name), session)
@@ -95,7 +95,7 @@ package struct RetentionChange {
             if topic.after.ageMs < topic.before.ageMs {
                 expired += try backlogs(olderThanMs: topic.after.ageMs).filter { !$0.isQueue }
             }
-            if topic.after.shortensTaskAge(of: topic.before) {
+            if topic.after.taskAgeMs < topic.before.taskAgeMs {
                 expired += try backlogs(olderThanMs: topic.after.taskAgeMs).filter(\.isQueue)
             }
             found += expired.map { "the shorter retention of \(topic.name) deletes \($0)" }

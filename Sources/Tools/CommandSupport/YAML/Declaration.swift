@@ -91,7 +91,7 @@ package struct Declaration {
                     "\(path):\(line): \(name) needs a value; 'needletail config unset' removes one")
             }
             let value: String = try node.text ?? configs.texts(name).joined(separator: ",")
-            guard !name.contains("="), let pair = ConfigPair(argument: "\(name)=\(value)") else {
+            guard !name.contains("="), let pair = ConfigPair(argument: "\(name)=\(value.trimmed)") else {
                 throw problem("write a config as 'name: value'")
             }
             return pair

@@ -7,11 +7,23 @@ package struct Plan {
     package private(set) var isDestructive: Bool = false
     private let isConfirmed: Bool
 
-    /// - Parameter isConfirmed: changes that delete records or copies are wanted.
+    /// - Parameter isConfirmed: changes that may delete records or weaken a guarantee are wanted.
     package init(isConfirmed: Bool) { self.isConfirmed = isConfirmed }
 
     package mutating func add(_ lines: [String], perform: @escaping () throws -> Void) {
         if !lines.isEmpty { steps.append((lines, perform)) }
+    }
+
+    /// Asks for confirmation unless the change of an existing topic or group is a `SafeChange`.
+    /// - Returns: its line.
+    package mutating func check(_ pair: ConfigPair, from old: String?, of owner: String, _ entry: Declaration)
+        -> String
+    {
+        let line: String = "\(owner): \(pair.name) from \(old ?? "unset") to \(pair.value)"
+        if !SafeChange.allows(pair, from: old) {
+            requireConfirmation(entry, "\(line) may delete records or weaken a guarantee")
+        }
+        return line
     }
 
     /// - Parameter risk: how a change can lose records.

@@ -9,7 +9,7 @@ struct Apply: ParsableCommand {
             Prints each change. What the file does not name stays as it is, and nothing is deleted. If the cluster \
             refuses an entry in advance, nothing is changed. After any other failure, run the command again.
 
-            A shorter retention, fewer replicas, and more partitions in a compacted topic need --yes.
+            A change that may delete records or weaken a guarantee needs --yes, such as a shorter retention.
 
             With --dry-run, it exits with 0 if there is nothing to change, with 2 if there is, and with 1 if the \
             file cannot be applied. 'needletail export' prints such a file.
@@ -22,7 +22,7 @@ struct Apply: ParsableCommand {
     @Argument(help: "The file, or - for standard input.", completion: .file()) var file: String
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Print the changes without making them.") var dryRun: Bool = false
-    @Flag(help: "Confirm the changes that can delete records or copies.") var yes: Bool = false
+    @Flag(help: "Confirm the changes that may delete records or weaken a guarantee.") var yes: Bool = false
     @Option(help: ArgumentHelp("Apply only this section. May be repeated.", valueName: "section")) var only:
         [Application.Section] = []
     @Flag(help: "Use the cluster's default instead, as in a smaller one for tests.")

@@ -4,6 +4,7 @@ import Client
 import ClientRuntime
 import CommandSupport
 import Configuration
+import CoreProperties
 import Messages
 import Metadata
 import Vocabulary
@@ -19,7 +20,6 @@ struct TopicDeclarations {
     }
 
     private static let topicsPerRequest: Int = 100
-    private static let compactionDelays: [String] = ["min.compaction.lag.ms", "delete.retention.ms"]
 
     private let topics: [Topic]
 
@@ -35,14 +35,21 @@ struct TopicDeclarations {
             guard command.replicationFactor ?? 1 > 0 else {
                 throw entry.problem("replication-factor must be at least 1")
             }
+            let configs: [ConfigPair] = try entry.configs()
+            ConfigAdvice.warnOfMissingUnits(in: configs)
             return Topic(
                 entry: entry, name: name, partitions: command.partitions,
                 factor: ignoresFactor ? nil : command.replicationFactor,
-                configs: try entry.configs())
+                configs: configs)
         }
     }
 
-    var configured: Set<String> { Set(topics.filter { !$0.configs.isEmpty }.map(\.name)) }
+    /// Those that the file makes fit for dead letters.
+    var letterTopics: Set<String> {
+        let name: String = TopicProperties.acceptsDeadLetters.name
+        return Set(
+            topics.filter { $0.configs.contains { $0.name == name && $0.matches("true") } }.map(\.name))
+    }
 
     /// - Parameter defaults: by topic, the configs that a new one gets unless the file has them.
     func plan(_ plan: inout Plan, defaults: [String: [(String, String)]], _ connection: ConnectionOptions)
@@ -64,10 +71,7 @@ struct TopicDeclarations {
         }
         let stored: [String: [DescribeConfigsResponse.DescribeConfigsResourceResult]] = try Self.configs(
             of: existing.filter { !$0.configs.isEmpty }.map(\.name), session)
-        for topic in existing {
-            let risks: [String] = try planChanges(of: topic, stored[topic.name] ?? [], &plan, session)
-            for risk in risks { plan.requireConfirmation(topic.entry, risk) }
-        }
+        for topic in existing { try planChanges(of: topic, stored[topic.name] ?? [], &plan, session) }
         let factors: [String: [Int]] = Self.factors(
             of: existing.filter { $0.factor != nil }.map(\.name), session)
         for topic in existing {
@@ -124,13 +128,11 @@ struct TopicDeclarations {
         }
     }
 
-    /// - Returns: how the changes can lose records.
     private func planChanges(
         of topic: Topic, _ stored: [DescribeConfigsResponse.DescribeConfigsResourceResult],
         _ plan: inout Plan, _ session: AdminSession
-    ) throws -> [String] {
+    ) throws {
         let (name, places): (String, [TopicPartition]) = (topic.name, session.view.partitions(of: topic.name))
-        var risks: [String] = []
         /// Validates it now.
         func add(_ lines: [String], _ send: @escaping (_ validateOnly: Bool) throws -> (Int16, String?)?)
             throws
@@ -154,27 +156,16 @@ struct TopicDeclarations {
         }
         let changes: RetentionPreview.Changes = changed.map { ($0.name, $0.value) }
         if !changed.isEmpty {
-            try add(
-                changed.map { pair in
-                    "topic \(name): \(pair.name) from \(stored.first { $0.name == pair.name }?.value ?? "unset") to \(pair.value)"
-                }
-            ) {
+            let lines: [String] = changed.map { pair in
+                plan.check(
+                    pair, from: stored.first { $0.name == pair.name }?.value, of: "topic \(name)", topic.entry
+                )
+            }
+            try add(lines) {
                 var request: IncrementalAlterConfigsRequest = AdminRequests.alterTopicConfigs(
                     name, set: changed.map { ($0.name, $0.value) }, delete: [])
                 request.validateOnly = $0
                 return try session.call(request).responses.first.map { ($0.errorCode, $0.errorMessage) }
-            }
-            let compactsSooner: Bool = changed.contains { pair in
-                guard Self.compactionDelays.contains(pair.name), let new = Int64(pair.value) else {
-                    return false
-                }
-                return stored.contains { $0.name == pair.name && $0.value.flatMap { Int64($0) } ?? 0 > new }
-            }
-            if try compactsSooner && TopicRetention(stored).compacts
-                || RetentionPreview(of: changes, at: .topic, topics: [name], session).topics.contains(
-                    where: \.keepsLess)
-            {
-                risks.append("these configs let \(name) delete records that it keeps now")
             }
         }
         if let count = topic.partitions, count < places.count {
@@ -186,11 +177,10 @@ struct TopicDeclarations {
                 request.validateOnly = $0
                 return try session.call(request).results.first.map { ($0.errorCode, $0.errorMessage) }
             }
-            risks +=
-                try session.riskOfAddingPartitions(to: name, with: places, changing: changes).map { [$0] }
-                ?? []
+            if let risk = try session.riskOfAddingPartitions(to: name, with: places, changing: changes) {
+                plan.requireConfirmation(topic.entry, risk)
+            }
         }
-        return risks
     }
 
     /// The distinct numbers of replicas of each topic's partitions, once their moves have ended.
@@ -239,9 +229,10 @@ struct TopicDeclarations {
             of: names, session)
         let factors: [String: [Int]] = factors(of: names, session)
         return names.map { name in
-            // A move sets these while it lasts.
+            // Moves and mirrors keep their state in configs.
             let own = stored[name, default: []].filter {
                 $0.configSource == ConfigSource.topic.rawValue && !$0.name.hasSuffix(".throttled.replicas")
+                    && !$0.name.hasPrefix("mirror.")
             }.sorted { $0.name < $1.name }
             return YAMLNode(entries: [
                 ("name", YAMLNode(name)), ("partitions", YAMLNode(view.partitions(of: name).count)),
