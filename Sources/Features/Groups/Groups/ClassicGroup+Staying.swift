@@ -31,8 +31,10 @@ extension ClassicGroup {
             guard request.protocolType?.exact == protocolType?.exact, request.protocolName?.exact == protocolName?.exact else { return refuse(.inconsistentGroupProtocol) }
         }
         // All of the group is one record, and written anew when a static member restarts.
-        let bytes = request.assignments.reduce(0) { $0 + $1.assignment.count } + members.values.reduce(0) { $0 + $1.metadata(for: protocolName ?? "").count }
-        guard request.memberId.exact != leader?.exact || bytes <= desk.settings.recordBytesMax else { return refuse(.unknownServerError) }
+        if request.memberId.exact == leader?.exact {
+            let bytes = request.assignments.reduce(0) { $0 + $1.assignment.count } + members.values.reduce(0) { $0 + $1.metadata(for: protocolName ?? "").count }
+            guard bytes <= desk.settings.recordBytesMax else { return refuse(.unknownServerError) }
+        }
         if state == .completing || state == .stable { members[request.memberId]!.owesSync = false }
         switch state {
         case .empty: refuse(.unknownMemberId)
