@@ -16,8 +16,13 @@ package struct Topology: Sendable {
 
     package init(image: ClusterImage) { self.image = image }
 
+    package func topic(named name: String) -> Topic? { Self.topic(named: name, in: byName) }
+
     /// Does not hash an overlong name, which a request can repeat for millions of partitions.
-    package func topic(named name: String) -> Topic? { name.utf8.count > TopicName.lengthMax ? nil : byName[name.exact] }
+    package static func topic(named name: String, in topics: TreeDictionary<ExactText, Topic>) -> Topic? {
+        name.utf8.count > TopicName.lengthMax ? nil : topics[name.exact]
+    }
+
     package func topic(id: TopicID) -> Topic? { byID[id] }
 
     package mutating func insert(_ topic: Topic) {

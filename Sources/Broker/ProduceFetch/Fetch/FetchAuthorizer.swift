@@ -67,7 +67,7 @@ final class FetchAuthorizer {
         switch topic {
         case .id(let id): return grants.denial(of: Access(.read, .topicID(id)), topic: id, for: context)
         case .name(let name):
-            let id = loop.topology.topic(named: name.text)?.id ?? .zero
+            let id = loop.topic(named: name.text)?.id ?? .zero
             return grants.denial(of: Access(.read, .topic(name)), topic: id, for: context)
         }
     }

@@ -56,7 +56,7 @@ struct FetchRequestFrame {
         for _ in 0..<topics {
             let topic = try Self.readTopic(frame, &at, version)
             let count = try readArrayCount(frame, &at, flexible: flexible, elementSizeMin: 16, "partitions") ?? 0
-            partitions.reserveCapacity(partitions.count + count)
+            if partitions.isEmpty { partitions.reserveCapacity(count) }
             for _ in 0..<count { partitions.append(try Self.readPartition(frame, &at, version, topic)) }
             if flexible { try skipTags(frame, &at) }
         }

@@ -131,7 +131,7 @@ struct FollowerFetches {
 
     /// KIP-73.
     private func isThrottled(_ entry: FetchSet.Entry, _ follower: BrokerID) -> Bool {
-        guard let partition = entry.partition, let topic = loop.topology.topic(id: partition.topicID) else {
+        guard let partition = entry.partition, let topic = loop.topic(id: partition.topicID) else {
             return false
         }
         return topic.config.throttledLeaders.contains(partition.id.partition, on: loop.nodeID)
@@ -140,7 +140,7 @@ struct FollowerFetches {
 
     private func partition(of entry: FetchSet.Entry) -> Partition? {
         guard case .id(let id) = entry.topic else { return entry.partition }
-        return loop.topology.topic(id: id)?.partition(entry.index)
+        return loop.topic(id: id)?.partition(entry.index)
     }
 }
 

@@ -49,8 +49,8 @@ final class PartitionReader {
 
     func topic(_ key: FetchRequestFrame.TopicKey) -> Topic? {
         switch key {
-        case .name(let name): loop.topology.topic(named: name.text)
-        case .id(let id): loop.topology.topic(id: id)
+        case .name(let name): loop.topic(named: name.text)
+        case .id(let id): loop.topic(id: id)
         }
     }
 

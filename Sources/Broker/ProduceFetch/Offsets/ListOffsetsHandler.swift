@@ -86,7 +86,7 @@ final class ListOffsetsHandler: APIHandler {
         if request.replicaId == Self.debugReplicaID { return [] }
         var syncs: [PendingFsync] = []
         for asked in request.topics {
-            guard let topic = loop.topology.topic(named: asked.name) else { continue }
+            guard let topic = loop.topic(named: asked.name) else { continue }
             for wanted in asked.partitions where Self.dependsOnHighWatermark(wanted.timestamp) {
                 guard let partition = topic.partition(wanted.partitionIndex),
                     let sync = PendingFsync(
@@ -108,7 +108,7 @@ final class ListOffsetsHandler: APIHandler {
         for asked in request.topics {
             var topic = ListOffsetsResponse.ListOffsetsTopicResponse(name: asked.name)
             let (known, duplicates) = (
-                loop.topology.topic(named: asked.name), Self.duplicates(in: asked.partitions)
+                loop.topic(named: asked.name), Self.duplicates(in: asked.partitions)
             )
             for wanted in asked.partitions {
                 var result = ListOffsetsResponse.ListOffsetsPartitionResponse(

@@ -58,7 +58,7 @@ final class PausedProduce {
         loop.timers.schedule(at: loop.now.adding(milliseconds: Self.checkMs)) { [self] in
             if request.connection.isClosed { return }
             let isPaused: Bool = partitions.contains {
-                guard let partition = loop.topology.topic(id: $0.topic)?.partition($0.partition) else {
+                guard let partition = loop.topic(id: $0.topic)?.partition($0.partition) else {
                     return false
                 }
                 return Self.waits(for: partition, acks: acks, on: loop)

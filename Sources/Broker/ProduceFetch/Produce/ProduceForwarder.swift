@@ -51,7 +51,7 @@ struct ProduceForwarder {
         _ records: @autoclosure () -> [UInt8], to partition: Partition, of pending: PendingProduce,
         _ result: Int
     ) -> Bool {
-        guard mayForward(pending), let topic = loop.topology.topic(id: partition.topicID) else {
+        guard mayForward(pending), let topic = loop.topic(id: partition.topicID) else {
             return false
         }
         let batch = RemoteBatch(leader: loop.nodeID, topic: topic, result: result, records: nil)

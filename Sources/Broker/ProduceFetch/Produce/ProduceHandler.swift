@@ -239,7 +239,7 @@ package final class ProduceHandler: InPlaceHandler {
             let (id, client) = (try readUUID(body.bytes, &at, "topicId"), pending.connection.client)
             if client.lastProduced?.id != id || client.lastProducedVersion != loop.topology.version {
                 (client.lastProduced, client.lastProducedVersion) = (
-                    loop.topology.topic(id: id), loop.topology.version
+                    loop.topic(id: id), loop.topology.version
                 )
             }
             let topic = client.lastProduced
@@ -256,7 +256,7 @@ package final class ProduceHandler: InPlaceHandler {
         at = start
         let name = try readString(body.bytes, &at, flexible: flexible, "name")
         (client.lastProduced, client.lastProducedVersion) = (
-            loop.topology.topic(named: name), loop.topology.version
+            loop.topic(named: name), loop.topology.version
         )
         return (name, client.lastProduced?.id ?? .zero, client.lastProduced)
     }

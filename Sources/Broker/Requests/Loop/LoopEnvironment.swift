@@ -1,4 +1,5 @@
 package import BrokerRuntime
+import HashTreeCollections
 package import Metadata
 package import Partitions
 package import Ports
@@ -90,6 +91,11 @@ package final class LoopEnvironment {
             topology.topic(named: CoordinatorKind.share.topic)
         )
     }
+
+    /// Unlike a method of `topology`, this copies none of its other fields.
+    package func topic(named name: String) -> Topic? { Topology.topic(named: name, in: topology.byName) }
+
+    package func topic(id: TopicID) -> Topic? { topology.byID[id] }
 
     /// The coordinator's topic in `topology`, without a lookup by name.
     package func topic(of kind: CoordinatorKind) -> Topic? {
