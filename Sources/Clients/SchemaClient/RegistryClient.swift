@@ -133,11 +133,16 @@ package struct RegistryClient {
     /// The ones in effect.
     /// - Parameter subject: nil for the defaults.
     package func settings(of subject: String?) throws -> (compatibility: String, mode: String) {
-        func get(_ resource: String, _ member: String) throws -> String {
-            try send("GET", [resource, subject].compactMap { $0 }, ["defaultToGlobal": "true"])[member]?
-                .string ?? ""
-        }
-        return (try get("config", "compatibilityLevel"), try get("mode", "mode"))
+        (try compatibility(of: subject), try setting("mode", "mode", of: subject))
+    }
+
+    package func compatibility(of subject: String?) throws -> String {
+        try setting("config", "compatibilityLevel", of: subject)
+    }
+
+    private func setting(_ resource: String, _ member: String, of subject: String?) throws -> String {
+        try send("GET", [resource, subject].compactMap { $0 }, ["defaultToGlobal": "true"])[member]?.string
+            ?? ""
     }
 
     /// Fetches the references. As in the registry, the first use of a name decides its version.

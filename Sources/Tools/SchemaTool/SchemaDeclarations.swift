@@ -116,7 +116,7 @@ package struct SchemaDeclarations {
                 }
                 if let level = levels[subject.exact], seen.insert(subject.exact).inserted {
                     let isNew: Bool = try Self.ifFound { try registry.versions(of: subject) } == nil
-                    let old: String = try registry.settings(of: subject).compatibility
+                    let old: String = try registry.compatibility(of: subject)
                     let line: String = "subject \(subject): compatibility from \(old) to \(level)"
                     if remaining[subject.exact] != 1, isNew || old == "NONE" && level != old {
                         unchecked[subject.exact] = line
@@ -225,7 +225,7 @@ package struct SchemaDeclarations {
                 var level: String?
                 if remaining[subject.exact] == nil {
                     remaining[subject.exact] = try registry.versions(of: subject)
-                    level = try registry.settings(of: subject).compatibility
+                    level = try registry.compatibility(of: subject)
                 }
                 while let version = remaining[subject.exact]?.first, version <= last {
                     remaining[subject.exact]?.removeFirst()

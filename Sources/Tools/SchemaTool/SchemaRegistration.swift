@@ -85,7 +85,7 @@ struct SchemaCheck: ParsableCommand {
             {
                 complain("warning: subject \(subject) does not exist, so any valid schema is compatible")
             }
-            return (verdict, try registry.settings(of: subject).compatibility)
+            return (verdict, try registry.compatibility(of: subject))
         }
         let (isCompatible, reasons) = (
             verdict["is_compatible"]?.isTrue == true, verdict["messages"]?.items ?? []
