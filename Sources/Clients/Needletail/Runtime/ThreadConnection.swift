@@ -37,7 +37,7 @@ final class ThreadConnection: MetadataConnection {
                 throw ClientError.unreachable(
                     cluster.unreachable ?? "no broker responds; check servers, tls and sasl")
             }
-            if !cluster.isFetchingMetadata { driver.with(0) { client, _ in client.refresh() } }
+            if !cluster.isFetchingMetadata { driver.with(0) { $0.cluster.refreshSoon(at: $1) } }
             try poll(until: limit)
         }
         return view
