@@ -18,8 +18,11 @@ package enum CoordinatorKind: Sendable {
 
     /// Kafka's mapping, by Java's `String.hashCode`.
     package static func partition(of key: String, count: Int32) -> Int32 {
-        var hash: Int32 = 0
-        for unit in key.utf16 { hash = hash &* 31 &+ Int32(unit) }
+        func hashCode(_ units: some Sequence<some BinaryInteger>) -> Int32 {
+            units.reduce(0) { $0 &* 31 &+ Int32($1) }
+        }
+        // Transcoding costs several times the hash.
+        let hash: Int32 = key.utf8Span.isKnownASCII ? hashCode(key.utf8) : hashCode(key.utf16)
         return hash == .min ? 0 : abs(hash) % max(1, count)
     }
 

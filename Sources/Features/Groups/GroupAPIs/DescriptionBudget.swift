@@ -6,7 +6,9 @@ struct DescriptionBudget {
     /// For the groups beyond the limit. Clients ask for them again.
     static let error: ErrorCode = .coordinatorNotAvailable
 
-    private var bytesLeft: Int = 32 << 20
+    static let bytesMax: Int = 32 << 20
+
+    private var bytesLeft: Int = bytesMax
 
     var isSpent: Bool { bytesLeft < 0 }
 

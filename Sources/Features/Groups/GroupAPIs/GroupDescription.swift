@@ -21,7 +21,8 @@ extension GroupDescription {
         (groupId, errorCode, errorMessage) = (group, error.rawValue, message)
     }
 
-    /// Sends each group to its coordinator, if the sender may describe it.
+    /// Sends each group to its coordinator, if the sender may describe it. As in Kafka, the results are in the
+    /// order of the coordinators, not of the request.
     package static func route<Request>(
         _ request: Request, ids: WritableKeyPath<Request, [String]>,
         groups: WritableKeyPath<Request.Response, [Self]>, with router: Router
@@ -29,10 +30,13 @@ extension GroupDescription {
         var unique = request
         unique[keyPath: ids] = request[keyPath: ids].uniqued { $0 }
         let version = router.version
-        return Route(unique, items: ids, results: groups, .toCoordinator) {
+        return Route(unique, items: ids, appending: groups, .toCoordinator) {
             router.denial(of: Access(.describe, group: $0)) ?? router.coordinator(.group, of: $0)
         }
-        .afterMerge { $0[keyPath: groups] = limited($0[keyPath: groups], version: version) }
+        .afterMerge {
+            guard $0.size(version: version) > DescriptionBudget.bytesMax else { return }
+            $0[keyPath: groups] = limited($0[keyPath: groups], version: version)
+        }
     }
 
     /// Applies the size limit to the merged parts of a response.
