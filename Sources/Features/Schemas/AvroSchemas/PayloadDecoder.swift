@@ -58,7 +58,8 @@ struct PayloadDecoder {
             let fields: [AvroField] = graph[type].fields
             for position in fields.indices {
                 if position > 0 { output.append(UInt8(ascii: ",")) }
-                try member(fields[position].name, fields[position].type)
+                output += fields[position].jsonKey
+                try value(fields[position].type)
             }
             output.append(UInt8(ascii: "}"))
         case .union:
@@ -85,12 +86,7 @@ struct PayloadDecoder {
             for _ in 0..<block.count {
                 output.append(text: separator)
                 separator = ","
-                if isMap {
-                    let key = try string()
-                    Escape.appendJSON(key, to: &output)
-                    output.append(UInt8(ascii: ":"))
-                }
-                try value(element)
+                if isMap { try member(string(), element) } else { try value(element) }
             }
         }
         output.append(text: isMap ? "}" : "]")

@@ -192,7 +192,9 @@ struct SchemaParser {
     }
 
     private func field(_ name: String, _ json: JSON, type: Int) throws(InvalidSchema) -> AvroField {
-        var field = AvroField(name: name, type: type, doc: json["doc"]?.string, defaultValue: json["default"])
+        var field = AvroField(
+            name: name, jsonKey: Array("\(JSON.string(name)):".utf8), type: type, doc: json["doc"]?.string,
+            defaultValue: json["default"])
         if types[type].kind == .float || types[type].kind == .double, let text = field.defaultValue?.string,
             let number = Double(text)
         {

@@ -53,6 +53,8 @@ struct AvroField {
     enum Order: String { case ascending, descending, ignore }
 
     let name: String
+    /// The name in quotes, with the colon, which every decoded record repeats.
+    let jsonKey: [UInt8]
     var type: Int
     var doc: String?
     var defaultValue: JSON?
