@@ -143,8 +143,13 @@ package final class ShareGroups {
     }
 
     /// Why the group's offsets may not be changed or deleted now.
-    /// - Parameter creates: a missing group is created.
-    package func errorForChange(of id: String, creates: Bool) -> (code: ErrorCode, message: String?)? {
+    /// - Parameters:
+    ///   - creates: a missing group is created.
+    ///   - topics: those whose offsets are set. Members that read only others do not matter, so that a running group
+    ///     can get a position in a further topic. Empty for a deletion.
+    package func errorForChange(of id: String, creates: Bool, topics: [TopicID]) -> (
+        code: ErrorCode, message: String?
+    )? {
         do throws(GroupRefusal) {
             if creates, table[id] == nil {
                 if let error = desk.refusal(toAdd: id.utf8.count + GroupDesk.groupBytes, isNewGroup: true) {
@@ -152,7 +157,11 @@ package final class ShareGroups {
                 }
                 makeGroup(id).save()
             }
-            return try existing(id).isEmpty ? nil : (.nonEmptyGroup, "Stop the group's members first.")
+            let names: Set<String> = Set(topics.compactMap { desk.image.topic($0)?.name })
+            let isInUse: Bool = try existing(id).members.sorted.contains {
+                names.isEmpty || !names.isDisjoint(with: $0.metadata.subscribedTopicNames)
+            }
+            return isInUse ? (.nonEmptyGroup, "Stop the group's members first.") : nil
         } catch {
             return (error.code, error.message)
         }

@@ -7,7 +7,7 @@ import Requests
 import Shares
 import Vocabulary
 
-/// AlterShareGroupOffsets (91): resets the queues of a share group without members. Source: KIP-932.
+/// AlterShareGroupOffsets (91): resets queues that no member of the share group reads. Source: KIP-932.
 struct AlterShareGroupOffsetsHandler: APIHandler {
     typealias Request = AlterShareGroupOffsetsRequest
 

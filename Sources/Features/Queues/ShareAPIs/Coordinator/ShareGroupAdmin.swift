@@ -55,7 +55,7 @@ package final class ShareGroupAdmin: ShareGroupDeleter {
         }
     }
 
-    /// Changes the queues of a group that has no members.
+    /// Changes queues that no member of the group reads.
     /// - Parameter creates: a missing group is created.
     func alter(
         _ request: AlterShareStateRequest, creates: Bool,
@@ -69,7 +69,9 @@ package final class ShareGroupAdmin: ShareGroupDeleter {
         }
         func obstacle(creates: Bool) -> ShareError? {
             guard groups.runtime.isCurrent(shard) else { return ShareError(.notCoordinator) }
-            return shard.machine.shares.errorForChange(of: group, creates: creates).map { ShareError($0, $1) }
+            return shard.machine.shares.errorForChange(
+                of: group, creates: creates, topics: request.topics.map(\.topicId)
+            ).map { ShareError($0, $1) }
         }
         if let error = obstacle(creates: creates) { return completion(.failure(error)) }
         groups.runtime.flush(shard)
