@@ -55,13 +55,17 @@ struct ACLAdd: ParsableCommand {
         for host in principals.host where host != ACLBinding.anyHost && !isIPAddress(host) {
             throw ValidationError("--host '\(host)' would never match. Specify an IP address, or '*'.")
         }
-        for resource in resources.all where !force { try checkWildcard(in: resource) }
+        for resource in resources.all where !force { try checkName(in: resource) }
     }
 
     /// Such an ACL would be stored, and would never match.
-    private func checkWildcard(in resource: ACLResource) throws {
+    private func checkName(in resource: ACLResource) throws {
         if prefixed, resource.name.exact == ACLBinding.anyResource {
             throw ValidationError("'*' matches every name only without --prefixed.")
+        }
+        if resource.type == .topic, !resource.isSubject, resource.name.utf8.contains(UInt8(ascii: ",")) {
+            throw ValidationError(
+                "A topic name cannot contain ','. Repeat --topic, or write [a, b] in a file.")
         }
         guard resource.type == .topic, resource.name.exact != ACLBinding.anyResource,
             resource.name.utf8.contains(UInt8(ascii: "*"))

@@ -124,7 +124,7 @@ struct ACLDeclarations {
         return grouped.values.sorted { $0[0] < $1[0] }.map { bindings in
             let (acl, yes): (ACLBinding, YAMLNode) = (bindings[0], YAMLNode(true))
             let isPrefixed: Bool = acl.patternType == .prefixed
-            let hasStar: Bool = acl.resourceName.text.utf8.contains(UInt8(ascii: "*"))
+            let isOdd: Bool = acl.resourceName.text.utf8.contains(where: "*,".utf8.contains)
             return YAMLNode(entries: [
                 ("principal", YAMLNode(acl.principal)),
                 ("host", acl.host == ACLBinding.anyHost ? nil : YAMLNode(acl.host)),
@@ -132,7 +132,7 @@ struct ACLDeclarations {
                 ("prefixed", isPrefixed ? yes : nil),
                 ("operation", YAMLNode(.list(bindings.map { YAMLNode($0.operation.word) }))),
                 ("deny", acl.permission == .deny ? yes : nil),
-                ("force", hasStar && (isPrefixed || acl.resourceName != ACLBinding.anyResource) ? yes : nil),
+                ("force", isOdd && (isPrefixed || acl.resourceName != ACLBinding.anyResource) ? yes : nil),
             ])
         }
     }
