@@ -3,6 +3,7 @@ import ArgumentParser
 import Client
 package import CommandSupport
 import Configuration
+import CoreProperties
 import Messages
 import Metadata
 import Shares
@@ -77,8 +78,10 @@ package struct QueueDeclarations {
         }
     }
 
-    /// - Parameter letterTopics: those that the file's section `topics` makes fit for dead letters.
-    package func plan(_ plan: inout Plan, letterTopics: Set<String>, _ connection: ConnectionOptions) throws {
+    /// - Parameter listed: the file's section `topics`.
+    package func plan(_ plan: inout Plan, listed: [TopicPlanner.Topic], _ connection: ConnectionOptions)
+        throws
+    {
         if queues.isEmpty { return }
         let session: QueueSession = try QueueSession(connection)
         var (stored, letters): ([ExactText: QueueSettings], [ExactText: String]) = ([:], [:])
@@ -90,7 +93,9 @@ package struct QueueDeclarations {
         let allLetters: Set<String> = Set(letters.values).subtracting([""])
         let view: ClusterView = try session.session.refresh(
             topics: queues.map(\.command.topic) + allLetters.sorted())
-        var planned: Set<ExactText> = []
+        let letterTopics: Set<String> = Set(
+            listed.filter { $0.sets(TopicProperties.acceptsDeadLetters.name, to: "true") }.map(\.name))
+        var (planned, checked): (Set<ExactText>, Set<String>) = ([], Set(listed.map(\.name) + [""]))
         // A queue that reads dead letters must not create their topic.
         for queue in queues.filter({ !allLetters.contains($0.command.topic) })
             + queues.filter({ allLetters.contains($0.command.topic) })
@@ -115,6 +120,10 @@ package struct QueueDeclarations {
                 plan.refuse(entry, WorkerSetup.otherGroupProblem(group))
                 continue
             }
+            let missing: [String] = [topic, letters].filter {
+                view.partitions(of: $0).isEmpty && checked.insert($0).inserted
+            }
+            try TopicPlanner(session.session).checkCreation(of: missing, entry, in: &plan)
             if letters != "", !exists || needsLetters {
                 if let problem = ShareConfig.problem(ofName: letters, prefix: "") {
                     plan.refuse(entry, "\(problem); choose a name with dead-letter-topic")
@@ -134,8 +143,14 @@ package struct QueueDeclarations {
                 plan.refuse(entry, "group \(group): \(problem)")
             }
             var lines: [String] = exists ? [] : ["create queue \(group) on topic \(topic)"]
-            if try exists || !changed.isEmpty && session.describe(group) != nil {
+            if try exists || isFirst && session.describe(group) != nil {
                 lines += changed.map { plan.check($0, from: current[$0.name], of: "queue \(group)", entry) }
+                if needsLetters, current[Self.letterSetting] ?? "" == "" {
+                    plan.requireConfirmation(
+                        entry,
+                        "the dead tasks of \(group) would move to \(letters), and then last only as long as its records"
+                    )
+                }
             }
             if exists, needsLetters { lines.append("queue \(group): dead-letter topic \(letters)") }
             var command: QueueCreate = queue.command
@@ -154,7 +169,7 @@ package struct QueueDeclarations {
         }
     }
 
-    /// Without a first dead-letter topic, which replaces nothing.
+    /// Without a first dead-letter topic, which has a step of its own.
     private func changedSettings(of group: String, _ current: QueueSettings) -> [ConfigPair] {
         settings[group.exact, default: [:]].values.sorted { $0.name < $1.name }.filter {
             $0.name == Self.letterSetting

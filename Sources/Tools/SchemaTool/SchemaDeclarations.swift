@@ -123,10 +123,12 @@ package struct SchemaDeclarations {
                     } else if old != level {
                         changing.insert(subject.exact)
                         add(line) { try setLevel(level, of: subject) }
-                        if !isNew, !Self.checks(of: level).isSuperset(of: Self.checks(of: old)) {
-                            plan.requireConfirmation(
-                                schema.entry, "\(line) allows schemas that are refused now")
-                        }
+                    }
+                    // A level can be chosen before the subject's first version.
+                    if !Self.checks(of: level).isSuperset(of: Self.checks(of: old)),
+                        try !isNew || Self.ifFound({ try registry.send("GET", ["config", subject]) }) != nil
+                    {
+                        plan.requireConfirmation(schema.entry, "\(line) allows schemas that are refused now")
                     }
                 }
                 remaining[subject.exact, default: 0] -= 1

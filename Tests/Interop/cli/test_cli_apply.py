@@ -81,6 +81,10 @@ def test_an_export_matches_its_cluster_and_builds_another(cli, make_broker, exam
          "weaken a guarantee", True),
         ("queues: [{topic: new, group: mailers, config: {share.defaults: ' kafka'}}]", "share.defaults", True),
         ("queues: [{topic: emails, group: mailers, dead-letter-topic: other}]", "mailers.dead to other", True),
+        ("queues: [{topic: emails, group: mailers, attempts: 2}]", "from 10 to 2", True),
+        ("queues: [{topic: emails, group: mailers, config: {share.record.lock.duration.ms: 30s}}]",
+         "from the default to 30000", True),
+        ("topics: [{name: new}]\nqueues: [{topic: mailers_dead}]", "collides", False),
         ("queues: [{topic: emails, group: mailers, dead-letters: false}]", "from mailers.dead", True),
         ("schemas: [{subject: orders-value, file: ORDER, compatibility: backward}]", "from FULL to BACKWARD", True),
         ("topics: [{name: new}]\nqueues: [{topic: bad name}]", "bad name", False),
@@ -120,6 +124,7 @@ def test_a_refused_entry_changes_nothing(cli, example, change, cause, can_confir
         ("topics:\n  - name: a\n    config:\n      cleanup.policy: null", "-:4: cleanup.policy needs a value"),
         ("users:\n  - {name: a, password: hunter2}", "passwords stay out of the file"),
         ("acls:\n  - {user: a, topic: t, host: [], producer: true}", "-:2: host needs a value"),
+        ("acls:\n  - user: a\n    topic: t, u\n    operation: read", "cannot contain ','"),
         ("acls:\n  - {user: a, topic: t, operation: read, deny: yes}", "deny must be true or false"),
         ("a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(60)), "aliases expanded"),
     ],
@@ -156,34 +161,70 @@ def test_a_queue_can_have_a_dead_letter_topic_of_the_file(cli):
 SAFER_AND_RISKIER = {
     "retention.ms": (-1, "1d"),
     "retention.bytes": ("2GB", "1GB"),
-    "cleanup.policy": (["delete", "delete"], ["compact", "delete"]),
     "min.compaction.lag.ms": ("30d", "0\n"),
-    "max.compaction.lag.ms": ("30d", "1s"),
-    "min.cleanable.dirty.ratio": (0.6, 0),
     "delete.retention.ms": ("30d", 0),
-    "share.retention.max.ms": ("30d", 0),
+    "segment.ms": ("7d", "1s"),
+    "segment.bytes": ("1GiB", "1MiB"),
     "min.insync.replicas": (2, 1),
     "write.caching": (False, True),
     "unclean.leader.election.enable": (False, True),
     "deletion.protection.enable": (True, False),
     "errors.deadletterqueue.group.enable": (True, False),
-    "remote.log.copy.disable": (False, True),
+}
+NEVER_SAFE = {
+    "cleanup.policy": ("delete", ["compact", "delete"]),
+    "flush.messages": (1000, 1),
+    "message.timestamp.before.max.ms": ("1d", "1h"),
     "message.timestamp.type": ("LogAppendTime", "CreateTime"),
 }
 
 
 def test_only_changes_that_are_known_to_be_safe_need_no_confirmation(cli):
-    def file(side, **more):
-        topics = [{"name": name, "config": {name: values[side]} | more} for name, values in SAFER_AND_RISKIER.items()]
+    def file(configs, side, **more):
+        topics = [{"name": name, "config": {name: values[side]} | more} for name, values in configs.items()]
         return json.dumps({"topics": topics})
 
-    cli("apply", "-", stdin=file(1))
-    cli("apply", "-", stdin=file(0, **{"compression.type": "zstd", "segment.bytes": "64MiB"}))
-    cli("apply", "-", "--dry-run", stdin=file(0))
-    refused = re.findall(r"topic (\S+): \1 from .* pass --yes", cli("apply", "-", stdin=file(1), code=1).stderr)
-    assert refused == list(SAFER_AND_RISKIER)
-    cli("apply", "-", "--yes", stdin=file(1))
-    cli("apply", "-", "--dry-run", stdin=file(1))
+    def refused(text):
+        return re.findall(r"topic (\S+): \1 from .* pass --yes", cli("apply", "-", stdin=text, code=1).stderr)
+
+    cli("apply", "-", stdin=file(SAFER_AND_RISKIER | NEVER_SAFE, 1))
+    cli("apply", "-", stdin=file(SAFER_AND_RISKIER, 0, **{"compression.type": "zstd", "cleanup.policy": "delete"}))
+    cli("apply", "-", "--dry-run", stdin=file(SAFER_AND_RISKIER, 0))
+    assert refused(file(SAFER_AND_RISKIER, 1)) == list(SAFER_AND_RISKIER)
+    assert refused(file(NEVER_SAFE, 0)) == list(NEVER_SAFE)
+    cli("apply", "-", "--yes", stdin=file(SAFER_AND_RISKIER, 1))
+    cli("apply", "-", "--dry-run", stdin=file(SAFER_AND_RISKIER, 1))
+
+
+def test_more_partitions_need_confirmation_once_a_topic_has_records(cli):
+    for count in 1, 2:
+        cli("apply", "-", stdin=f"topics: [{{name: t, partitions: {count}}}]")
+    cli("produce", "t", stdin="record\n")
+    file = "topics: [{name: t, partitions: 3}]"
+    assert "can overtake" in cli("apply", "-", stdin=file, code=1).stderr
+    assert cli("apply", "-", "--yes", stdin=file).stdout == "topic t: partitions from 2 to 3\n"
+
+
+def test_a_level_that_was_chosen_before_the_first_version_is_not_weakened(cli):
+    cli("schema", "config", "chosen", "--compatibility", "full")
+    for subject, code in ("chosen", 1), ("other", 0):
+        entry = {"subject": subject, "format": "avro", "schema": '"int"', "compatibility": "none"}
+        cli("apply", "-", stdin=json.dumps({"schemas": [entry]}), code=code)
+    assert cli.objects("schema", "config", "chosen")[0]["compatibility"] == "FULL"
+
+
+def test_a_group_with_members_gets_a_position_in_a_further_topic(make_broker):
+    cli = Commands(bootstrap := make_broker().bootstrap)
+    cli("apply", "-", stdin="queues: [{topic: a, group: g}]")
+    cli("produce", "a", stdin="task\n")
+    command = [binary(), "queue", "work", "a", "-g", "g", "-b", bootstrap, "--", "echo", "running"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as worker:
+        try:
+            assert worker.stdout.readline() == "running\n"
+            cli("apply", "-", stdin=(file := "queues: [{topic: a, group: g}, {topic: b, group: g}]"))
+            cli("apply", "-", "--dry-run", stdin=file)
+        finally:
+            worker.terminate()
 
 
 def test_a_queue_is_completed_in_any_order(cli):
@@ -193,7 +234,8 @@ def test_a_queue_is_completed_in_any_order(cli):
     assert "dead-letters: false" in exported and "plain.dead" not in cli("topic", "list").stdout
     cli("apply", "-", "--dry-run", stdin=exported)
     file = "queues: [{topic: q.dead, group: triage}, {topic: q}, {topic: old}, {topic: plain}]"
-    cli("apply", "-", stdin=file)
+    assert "dead tasks of plain would move" in cli("apply", "-", stdin=file, code=1).stderr
+    cli("apply", "-", "--yes", stdin=file)
     cli("apply", "-", "--dry-run", stdin=file)
     for name in "q.dead", "old.dead", "plain.dead":
         cli("apply", "-", "--dry-run", stdin=f"topics: [{{name: {name}, config: {{retention.ms: -1}}}}]")

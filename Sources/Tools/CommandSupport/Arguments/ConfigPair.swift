@@ -17,7 +17,7 @@ package struct ConfigPair: ExpressibleByArgument {
     package func matches(_ stored: String?) -> Bool { stored.map(Self.items) == Self.items(of: value) }
 
     /// In one spelling.
-    static func items(of text: String) -> Set<String> {
+    private static func items(of text: String) -> Set<String> {
         func spelling(_ item: String) -> String {
             if let number = Int64(item) { return "\(number)" }
             if let number = Double(item) { return Int64(exactly: number).map { "\($0)" } ?? "\(number)" }

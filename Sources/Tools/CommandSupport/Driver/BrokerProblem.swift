@@ -62,6 +62,7 @@ package func reportAdminError(_ error: any Error) -> ExitCode? {
     where code == .groupAuthorizationFailed || code == .transactionalIdAuthorizationFailed:
         Failure.failed("\(subject): \(brokerProblem(code, nil))")
     case let error as ClientError: Failure.failed(error.explained())
+    case let error as Plan.Refusal: Failure.failed(error.description)
     case let error as ResourceError:
         Failure.failed("\(error.resource): \(brokerProblem(error.code, error.message))")
     case let error as PartitionError where error.cause.isRetriable:

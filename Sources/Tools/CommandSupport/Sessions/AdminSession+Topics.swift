@@ -1,9 +1,9 @@
-import Admin
+package import Admin
 import Client
 import Messages
 import Vocabulary
 
-extension AdminSession {
+extension MetadataConnection {
     /// The first option for a new topic that the existing one does not match.
     package func unmetOption(
         of topic: String, partitions: Int32?, replicationFactor: Int16?, configs: [ConfigPair]

@@ -1,5 +1,14 @@
 /// What `apply` has to do. All of it is worked out before the first change.
 package struct Plan {
+    /// The cluster does not accept a request.
+    package struct Refusal: Error, CustomStringConvertible {
+        package let description: String
+
+        init(_ reason: String, at entry: Declaration? = nil) {
+            description = entry.map { "\($0.place): \(reason)" } ?? reason
+        }
+    }
+
     /// For the user, in the order of the changes.
     package private(set) var steps: [(lines: [String], perform: () throws -> Void)] = []
     /// With any of these, nothing is changed.
@@ -14,12 +23,20 @@ package struct Plan {
         if !lines.isEmpty { steps.append((lines, perform)) }
     }
 
+    /// For a change that the cluster can check. It does so now.
+    mutating func add(_ lines: [String], send: @escaping (_ validateOnly: Bool) throws -> [Refusal]) throws {
+        if lines.isEmpty { return }
+        refuse(try send(true))
+        add(lines) { if let refusal = try send(false).first { throw refusal } }
+    }
+
     /// Asks for confirmation unless the change of an existing topic or group is a `SafeChange`.
     /// - Returns: its line.
     package mutating func check(_ pair: ConfigPair, from old: String?, of owner: String, _ entry: Declaration)
         -> String
     {
-        let line: String = "\(owner): \(pair.name) from \(old ?? "unset") to \(pair.value)"
+        let source: String = pair.matches(old) ? "the default" : old ?? "unset"
+        let line: String = "\(owner): \(pair.name) from \(source) to \(pair.value)"
         if !SafeChange.allows(pair, from: old) {
             requireConfirmation(entry, "\(line) may delete records or weaken a guarantee")
         }
@@ -33,6 +50,8 @@ package struct Plan {
     }
 
     package mutating func refuse(_ entry: Declaration, _ reason: String) {
-        conflicts.append("\(entry.place): \(reason)")
+        refuse([Refusal(reason, at: entry)])
     }
+
+    mutating func refuse(_ refusals: [Refusal]) { conflicts += refusals.map(\.description) }
 }

@@ -41,7 +41,7 @@ struct Application {
         for section in Section.allCases where command.only.isEmpty || command.only.contains(section) {
             switch section {
             case .topics: try topics.plan(&plan, defaults: queues.topicDefaults, connection)
-            case .queues: try queues.plan(&plan, letterTopics: topics.letterTopics, connection)
+            case .queues: try queues.plan(&plan, listed: topics.topics, connection)
             case .schemas: try schemas.plan(&plan, connection)
             case .users: try users.plan(&plan, readsPasswords: !command.dryRun, connection)
             case .acls: try acls.plan(&plan, connection)
