@@ -78,7 +78,7 @@ extension SimulationOptions {
 
     private func applies(_ action: OperatorAction) -> Bool {
         switch action {
-        case .status, .canStop, .deleteProtected, .maintenance: true
+        case .status, .canStop, .deleteProtected, .maintenance, .apply: true
         // These count only if they move a replica.
         case .drain:
             brokerRoleCount

@@ -15,6 +15,7 @@ final class CommandRunner {
     private var mirror: MirrorCommands?
     private let moves: BalanceCommands
     private let guards: GuardCommands
+    private let files: ApplyCommands
     private var hasResetBucket: Bool = false
 
     private var world: World { cluster.world }
@@ -26,6 +27,7 @@ final class CommandRunner {
         (backups, redrives) = (BackupCommands(cluster: cluster), RedriveCommands(cluster: cluster))
         moves = BalanceCommands(cluster: cluster, properties: simulation.properties)
         guards = GuardCommands(cluster: cluster)
+        files = ApplyCommands(cluster: cluster, replicas: simulation.workload.topics.replicas.upperBound)
     }
 
     /// Runs the cluster for at least that long.
@@ -54,6 +56,7 @@ final class CommandRunner {
         backups.finish()
         redrives.finish()
         guards.finish()
+        files.finish()
     }
 
     /// Call after the producers have stopped.
@@ -67,6 +70,7 @@ final class CommandRunner {
         case .canStop: return guards.checkStop()
         case .maintenance: return guards.changeMaintenance()
         case .deleteProtected: return guards.deleteProtectedTopic(replicas: options.replicas)
+        case .apply: return files.apply()
         case .recreate: return recreate()
         case .restoreTopic: return backups.restoreTopic()
         case .verifyPoint: return backups.verifyPoint()

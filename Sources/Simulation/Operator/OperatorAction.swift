@@ -12,7 +12,7 @@ package enum OperatorAction: String, CaseIterable, Sendable {
     case mirror, promote, redrive
     /// `cluster can-stop`, and `topic delete` of a topic with deletion protection.
     case canStop, deleteProtected
-    case maintenance
+    case maintenance, apply
 
     /// It can change the leader, the ISR or the epoch of an existing partition.
     var changesPartitions: Bool {

@@ -44,7 +44,10 @@ package struct TopicOptions: Sendable {
         (options.operatorPauseMs, options.absenceMaxMs) = (
             chance.pick(200, 800), chance.pick(500, 2000, 86_400_000)
         )
-        options.actions = OperatorAction.allCases.filter { $0 != .maintenance && !chance.once(in: 3) }
+        options.actions = OperatorAction.allCases.filter {
+            ![.maintenance, .apply].contains($0) && !chance.once(in: 3)
+        }
+        if options.actions.contains(.deleteProtected) { options.actions.append(.apply) }
         if options.actions.contains(.canStop) { options.actions.append(.maintenance) }
         options.tieredTopics = [.kept, .compacted, .expiring] + (chance.once(in: 3) ? [.unclean] : [])
         return options

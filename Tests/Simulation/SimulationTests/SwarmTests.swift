@@ -92,7 +92,7 @@ struct SwarmTests {
     }
 
     @Test(arguments: [
-        ([OperatorAction.drain, .status, .recreate], 4000), ([.canStop, .deleteProtected], 2000),
+        ([OperatorAction.drain, .status, .recreate], 4000), ([.canStop, .deleteProtected, .apply], 2000),
     ])
     func `the operator's commands run against a simulated cluster`(actions: [OperatorAction], ms: Int) throws
     {
