@@ -144,7 +144,10 @@ package struct QueueDeclarations {
             }
             var lines: [String] = exists ? [] : ["create queue \(group) on topic \(topic)"]
             if try exists || isFirst && session.describe(group) != nil {
-                lines += changed.map { plan.check($0, from: current[$0.name], of: "queue \(group)", entry) }
+                // A broker that lagged has caught up during the validation.
+                let latest: QueueSettings =
+                    try changes.isEmpty ? current : QueueSettings(of: group, session) ?? current
+                lines += changed.map { plan.check($0, from: latest[$0.name], of: "queue \(group)", entry) }
                 if needsLetters, current[Self.letterSetting] ?? "" == "" {
                     plan.requireConfirmation(
                         entry,

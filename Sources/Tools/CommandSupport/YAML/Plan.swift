@@ -23,11 +23,13 @@ package struct Plan {
         if !lines.isEmpty { steps.append((lines, perform)) }
     }
 
-    /// For a change that the cluster can check. It does so now.
-    mutating func add(_ lines: [String], send: @escaping (_ validateOnly: Bool) throws -> [Refusal]) throws {
-        if lines.isEmpty { return }
+    /// Lets the cluster check a change now.
+    /// - Returns: the function that makes it.
+    mutating func validate(_ send: @escaping (_ validateOnly: Bool) throws -> [Refusal]) throws -> () throws
+        -> Void
+    {
         refuse(try send(true))
-        add(lines) { if let refusal = try send(false).first { throw refusal } }
+        return { if let refusal = try send(false).first { throw refusal } }
     }
 
     /// Asks for confirmation unless the change of an existing topic or group is a `SafeChange`.

@@ -49,12 +49,14 @@ package struct TopicPlanner {
         let view: ClusterView = try session.refresh(topics: topics.map(\.name))
         let existing: [Topic] = topics.filter { !view.partitions(of: $0.name).isEmpty }
         for new in topics.filter({ view.partitions(of: $0.name).isEmpty }).chunks(of: Self.topicsPerRequest) {
-            try plan.add(new.map { "create topic \($0.name)" }) {
-                try create(new, defaults, validateOnly: $0)
-            }
+            let perform: () throws -> Void = try plan.validate { try create(new, defaults, validateOnly: $0) }
+            plan.add(new.map { "create topic \($0.name)" }, perform: perform)
         }
         let stored: [String: Configs] = try configs(of: existing.filter { !$0.configs.isEmpty }.map(\.name))
-        for topic in existing { try addChanges(of: topic, stored[topic.name] ?? [], to: &plan) }
+        for topic in existing {
+            try addConfigs(of: topic, stored[topic.name] ?? [], to: &plan)
+            try addPartitions(of: topic, to: &plan)
+        }
         return existing
     }
 
@@ -106,38 +108,47 @@ package struct TopicPlanner {
         }
     }
 
-    private func addChanges(of topic: Topic, _ stored: Configs, to plan: inout Plan) throws {
-        let (name, places): (String, [TopicPartition]) = (topic.name, session.view.partitions(of: topic.name))
+    private func addConfigs(of topic: Topic, _ stored: Configs, to plan: inout Plan) throws {
         let changed: [ConfigPair] = topic.configs.filter { pair in
             !stored.contains {
                 $0.name == pair.name && $0.configSource == ConfigSource.topic.rawValue
                     && pair.matches($0.value)
             }
         }
-        let lines: [String] = changed.map { pair in
-            plan.check(
-                pair, from: stored.first { $0.name == pair.name }?.value, of: "topic \(name)", topic.entry)
-        }
-        try plan.add(lines) { validateOnly in
+        if changed.isEmpty { return }
+        let perform: () throws -> Void = try plan.validate { validateOnly in
             var request: IncrementalAlterConfigsRequest = AdminRequests.alterTopicConfigs(
-                name, set: changed.map { ($0.name, $0.value) }, delete: [])
+                topic.name, set: changed.map { ($0.name, $0.value) }, delete: [])
             request.validateOnly = validateOnly
             return try session.call(request).responses.compactMap {
                 refusal(of: topic, $0.errorCode, $0.errorMessage)
             }
         }
+        // The broker may have lagged. It has responded to the validation only after catching up with the controller.
+        let current: Configs = try configs(of: [topic.name])[topic.name] ?? []
+        let lines: [String] = changed.map { pair in
+            plan.check(
+                pair, from: current.first { $0.name == pair.name }?.value, of: "topic \(topic.name)",
+                topic.entry)
+        }
+        plan.add(lines, perform: perform)
+    }
+
+    private func addPartitions(of topic: Topic, to plan: inout Plan) throws {
+        let (name, places): (String, [TopicPartition]) = (topic.name, session.view.partitions(of: topic.name))
         guard let count = topic.partitions, count != places.count else { return }
         guard count > places.count else {
             return plan.refuse(
                 topic.entry, "topic \(name) has \(places.count) partitions, and their number cannot fall")
         }
-        try plan.add(["topic \(name): partitions from \(places.count) to \(count)"]) { validateOnly in
+        let perform: () throws -> Void = try plan.validate { validateOnly in
             var request: CreatePartitionsRequest = AdminRequests.createPartitions(name, count: count)
             request.validateOnly = validateOnly
             return try session.call(request).results.compactMap {
                 refusal(of: topic, $0.errorCode, $0.errorMessage)
             }
         }
+        plan.add(["topic \(name): partitions from \(places.count) to \(count)"], perform: perform)
         if try LogContents(of: places, session).mayHaveRecords(in: places) {
             plan.requireConfirmation(
                 topic.entry,
