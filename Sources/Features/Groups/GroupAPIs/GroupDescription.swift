@@ -21,8 +21,7 @@ extension GroupDescription {
         (groupId, errorCode, errorMessage) = (group, error.rawValue, message)
     }
 
-    /// Sends each group to its coordinator, if the sender may describe it. As in Kafka, the results are in the
-    /// order of the coordinators, not of the request.
+    /// Sends each group to its coordinator, if the sender may describe it.
     package static func route<Request>(
         _ request: Request, ids: WritableKeyPath<Request, [String]>,
         groups: WritableKeyPath<Request.Response, [Self]>, with router: Router
@@ -30,7 +29,7 @@ extension GroupDescription {
         var unique = request
         unique[keyPath: ids] = request[keyPath: ids].uniqued { $0 }
         let version = router.version
-        return Route(unique, items: ids, appending: groups, .toCoordinator) {
+        return Route(unique, items: ids, results: groups, .toCoordinator) {
             router.denial(of: Access(.describe, group: $0)) ?? router.coordinator(.group, of: $0)
         }
         .afterMerge {
