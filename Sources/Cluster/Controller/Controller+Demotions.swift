@@ -27,16 +27,20 @@ extension Controller {
             if let id = successor(in: state, silent: silent) {
                 let isOverdue: Bool =
                     state.nextLeader != .none && fitness(of: state.leader, state) == .impaired
-                next = isOverdue ? state.led(by: id) : state.handingOver(to: id, topicRules)
+                // A reassignment may have waited for this leader to leave.
+                next =
+                    isOverdue
+                    ? state.led(by: id).settled(isr: state.isr, topicRules)
+                    : state.handingOver(to: id, topicRules)
             }
             if needsElection(next, topicRules, silent: silent) {
                 return PartitionChange(from: state, to: state.settled(isr: [], topicRules)).map {
                     .partitionChanged(key, $0)
                 }
             }
-            let rest = state.isr.filter { !image.mustLeaveISR($0, of: next) }
-            if rest.count < state.isr.count,
-                rest.count(where: { !silent.contains($0) }) >= state.earlyRemovalFloor(topicRules.inSyncMin)
+            let rest = next.isr.filter { !image.mustLeaveISR($0, of: next) }
+            if rest.count < next.isr.count,
+                rest.count(where: { !silent.contains($0) }) >= next.earlyRemovalFloor(topicRules.inSyncMin)
             {
                 next = next.settled(isr: rest, topicRules)
             }

@@ -49,6 +49,15 @@ struct DemotionTests {
         #expect(try outcome { $0.clockErrorMs = 9000 } == [2, 1, 2, 3])
     }
 
+    @Test func `a move that waits for an impaired leader ends when that is replaced`() throws {
+        var cluster = try Cluster.replicated()
+        let move = Reassignment(topic: "t", partition: 0, replicas: [2, 3])
+        try cluster.run(.reassignPartitions([move], allowsFactorChange: true))
+        #expect(try cluster.partition("t").nextLeader == 2)
+        #expect(try cluster.demote(1) { ($0.isStalled, $0.leavesISR) = (true, false) } == [2, 2, 3])
+        #expect(try cluster.partition("t").replicas == [2, 3])
+    }
+
     @Test func `a fault of another directory changes nothing`() throws {
         #expect(
             try outcome { $0.directories = [.init(id: Cluster.directory(1, 1), path: "/e", isHung: true)] }
