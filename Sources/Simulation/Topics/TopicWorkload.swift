@@ -168,10 +168,13 @@ final class TopicWorkload {
 
     func requireFullISRs() {
         cluster.require("every replica rejoins the ISR", withinMs: 60_000) {
-            let isInSync = cluster.newestImage?.partitions.values.allSatisfy {
-                $0.isr.count == $0.replicas.count && !$0.isMoving
+            guard let image = cluster.newestImage, cluster.nodes.allSatisfy(\.isUp) else {
+                return cluster.standing
             }
-            return isInSync == true && cluster.nodes.allSatisfy(\.isUp) ? nil : cluster.standing
+            let waiting = image.partitions.filter { $1.isr.count != $1.replicas.count || $1.isMoving }
+            return waiting.min { $0.key < $1.key }.map {
+                "\(image.topic($0.key.topic)?.name ?? "")-\($0.key.partition) is \($0.value)"
+            }
         }
     }
 
